@@ -66,6 +66,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
   },
   "Configuration and network boot": {
     config: async () => (await import("./commands/config.ts")).configCommand,
+    reload: async () => (await import("./commands/reload.ts")).reloadCommand,
     "arms disarm": async () => (await import("./commands/netboot.ts")).armsCommands,
     dnsmasq: async () => (await import("./commands/netboot.ts")).dnsmasqCommand,
   },

@@ -6,6 +6,12 @@ export interface FunctionView {
   readonly builtin: boolean;
   /** What starts it, for people. */
   readonly trigger: string;
+  /** When its schedule is next due, ISO 8601. Absent while it is paused. */
+  readonly nextAt?: string;
+  /** It is listed as a problem. */
+  readonly failing?: true;
+  /** Its latest failed run. `detail` ends with the file and line, if they are known. */
+  readonly lastError?: { readonly run: string; readonly at: string; readonly detail: string };
   readonly paused?: { readonly by: string; readonly since: string; readonly reason?: string };
   /** How many of its runs have not finished. */
   readonly open: number;

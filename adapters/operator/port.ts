@@ -11,6 +11,7 @@ import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } fro
 import type { NetbootApi } from "./netboot.ts";
 import type { OutageReport, ReportQuery } from "./outages.ts";
 import type { SiteStatus } from "./readiness.ts";
+import type { Reloaded } from "./reload.ts";
 import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
 
@@ -30,6 +31,7 @@ export type * from "./netboot.ts";
 export * from "./outages.ts";
 export * from "./readiness.ts";
 export * from "./redact.ts";
+export type * from "./reload.ts";
 export * from "./rollout.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";
@@ -97,6 +99,8 @@ export interface OperatorApi extends ConsoleApi {
   plan(incoming: Incoming): Promise<readonly PlannedRun[]>;
   /** Every function, the site's own first. */
   functions(): Promise<readonly FunctionView[]>;
+  /** Reloads this instance. If that rejects, the previous configuration stays in use. `why` is for the log. */
+  reload?(why: string): Promise<Reloaded>;
   /** Dead letters, newest first: at most `limit`, and only those whose number is below `before`. */
   dead(page: { readonly limit: number; readonly before?: number | undefined }): Promise<DeadLetters>;
   /** The event of a dead letter, for sending it again; `cause` is the event's id. Throws LO_DEAD_UNKNOWN and LO_DEAD_UNUSABLE. */

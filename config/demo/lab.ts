@@ -10,6 +10,7 @@ import { createRack, type Rack, type RackMachine, servers } from "#test/lab/rack
 import { parseConfig } from "../load.ts";
 import type { Config } from "../schema/schema.ts";
 import { type Serving, startServing } from "../serve/live-reload.ts";
+import { createReloadQueue } from "../serve/reload-queue.ts";
 import { type ComposeOptions, compose, type Lightsout, openSiteStore } from "../wire/compose.ts";
 
 /** How much faster than real time the lab runs by default. */
@@ -89,9 +90,8 @@ export interface LabOptions {
   readonly cluster?: (rack: Rack) => Promise<string>;
 }
 
-/** Only a lab with functions or unlisted machines has something to reload. */
-async function serve(config: Config, reloads: boolean, options: ComposeOptions): Promise<Pick<Serving, "close" | "lightsout" | "replace">> {
-  if (reloads) return startServing(config, { ...options, store: await openSiteStore(config, options) });
+async function serve(config: Config, options: ComposeOptions): Promise<Pick<Serving, "close" | "lightsout" | "replace">> {
+  if (options.reload) return startServing(config, { ...options, store: await openSiteStore(config, options) });
   const lightsout = await compose(config, options);
   return { lightsout, close: lightsout.close, replace: async () => [] };
 }
@@ -126,7 +126,14 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       ...(options.functions !== undefined && { functions: options.functions }),
     });
     const config = load();
-    const serving = await serve(config, (config.functions ?? options.unlisted) !== undefined, {
+    const reloads = createReloadQueue(async () => ({
+      changes: await serving.replace(load()),
+      warnings: [],
+      sharedStore: store !== "embedded",
+    }));
+    const serving: Awaited<ReturnType<typeof serve>> = await serve(config, {
+      // Only a lab with functions or unlisted machines has something to reload.
+      ...((config.functions ?? options.unlisted) !== undefined && { reload: reloads.add }),
       log,
       clock,
       osAddress: rack.osAddress,
@@ -134,6 +141,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     });
     rack.bootFrom(serving.lightsout.bootUrl);
     const close = async () => {
+      await reloads.idle();
       await serving.close();
       await rack.close();
       rmSync(folder, { recursive: true, force: true });
@@ -145,7 +153,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       get lightsout() {
         return serving.lightsout;
       },
-      reload: async () => void (await serving.replace(load())),
+      reload: async () => void (await reloads.add("changed")),
       close,
     };
   } catch (error) {

@@ -1,4 +1,4 @@
-import { listed } from "#events";
+import { type FunctionSpec, listed } from "#events";
 import { Secret } from "../schema/secret.ts";
 
 /** Whether two parts of configurations are equal, including their secrets. */
@@ -39,6 +39,22 @@ export function changesOf<Config extends { readonly machines: readonly { readonl
     ),
   ];
 }
+
+/** Like `changesOf`, for the site's own functions. */
+export function functionChanges(before: readonly FunctionSpec[], now: readonly FunctionSpec[]): string[] {
+  const [old, fresh] = [digestsOf(before), digestsOf(now)];
+  const changes = {
+    adds: [...fresh.keys()].filter((id) => !old.has(id)),
+    removes: [...old.keys()].filter((id) => !fresh.has(id)),
+    "changes the code of": [...fresh.keys()].filter((id) => old.has(id) && old.get(id) !== fresh.get(id)),
+  };
+  return Object.entries(changes).flatMap(([what, ids]) =>
+    ids.length === 0 ? [] : `${what} the ${ids.length === 1 ? "function" : "functions"} ${listed(ids)}`,
+  );
+}
+
+const digestsOf = (functions: readonly FunctionSpec[]): Map<string, string | undefined> =>
+  new Map(functions.filter(({ own }) => own).map(({ digest, id }) => [id, digest]));
 
 const byName = <Machine extends { readonly name: string }>(machines: readonly Machine[]) =>
   new Map(machines.map((machine) => [machine.name, machine]));

@@ -17,7 +17,7 @@ import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "../wire/attention.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "../wire/compose.ts";
 import { openStore } from "../wire/stores.ts";
-import { changesOf, same } from "./changes.ts";
+import { changesOf, functionChanges, same } from "./changes.ts";
 import { isAccepted, judgeMissing, keepInventory, missingMachines } from "./last-inventory.ts";
 
 /** A running Lightsout whose configuration can be replaced. */
@@ -114,6 +114,7 @@ export async function startServing(
       await refuseLeavingOut(config, next, lightsout.worker.runtime);
       const changes = changesOf(config, next);
       const successor = await open(next);
+      changes.push(...functionChanges(lightsout.worker.runtime.specs, successor.worker.runtime.specs));
       closeOld(lightsout);
       lightsout = successor;
       config = next;

@@ -33,9 +33,12 @@ export async function serve(options: {
   }
   const stopping = stopSignal();
   const read: FileVersions = new Map();
+  // The API answers a moment before the files are watched.
+  const watching = Promise.withResolvers<ReturnType<typeof watchConfig>>();
+  const reload = async (why: string) => (await watching.promise).reload(why);
   const start = async (): Promise<Serving> => {
     const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-    return startServing(first, { log, listen, drills: true, choose });
+    return startServing(first, { log, listen, drills: true, choose, reload });
   };
   const stop = new AbortController();
   void stopping.then(() => stop.abort());
@@ -43,6 +46,7 @@ export async function serve(options: {
   const serving = await (options.isInteractive ? start() : notice.starting(start, stop.signal));
   const stopResolving = notice.resolveWhenStable();
   const stopFollowing = watchConfig(options.config, serving, { log, read });
+  watching.resolve(stopFollowing);
   printAddress(serving.lightsout, out);
   void printTrust(serving.lightsout, out)
     .then(() => printFirstSteps(serving.lightsout, out))

@@ -30,7 +30,7 @@ export function loadForStart(
   const { accept, log, ...from } = options;
   const { broken, loaded } = loadAny(file, from);
   const { config, inventory } = loaded;
-  logWarnings(loaded, log);
+  for (const warning of warningsOf(loaded)) log.note("warn", warning);
   return {
     first: config,
     async choose(store) {
@@ -68,10 +68,11 @@ export function loadAny(file: string, from: Parameters<typeof loadConfig>[1]): {
   }
 }
 
-export function logWarnings({ config, warnings }: LoadedConfig, log: Pick<RuntimeLog, "note">): void {
-  for (const { fix, message } of lockoutWarnings(config, systemClock.now())) log.note("warn", `${message}. ${fix}`);
-  for (const warning of warnings) log.note("warn", `${placed(warning)}. ${warning.fix}`);
-}
+/** The warnings about a configuration, each with its fix. */
+export const warningsOf = ({ config, warnings }: LoadedConfig): string[] => [
+  ...lockoutWarnings(config, systemClock.now()).map(({ fix, message }) => `${message}. ${fix}`),
+  ...warnings.map((warning) => `${placed(warning)}. ${warning.fix}`),
+];
 
 async function acceptAtStart(store: EventStore, accept: string, { config: { site }, inventory }: LoadedConfig): Promise<void> {
   if (accept !== inventory.id) {

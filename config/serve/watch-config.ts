@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { readBytesSync } from "#adapters/files/read.ts";
+import type { Reloaded } from "#adapters/operator/port.ts";
 import {
   type Controller,
   explain,
@@ -16,13 +17,14 @@ import {
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
-import { logWarnings } from "./start.ts";
+import { createReloadQueue, type ReloadQueue } from "./reload-queue.ts";
+import { warningsOf } from "./start.ts";
 
 /** If machines are missing from a CSV file, it counts as half written until it is unchanged for this many checks. */
 const checksUntilComplete = 30;
 
 /**
- * Reloads the configuration on SIGHUP, when a person accepts a refused file, and when the content, mode or owner of one of its files has
+ * Reloads the configuration on request, on SIGHUP, when a person accepts a refused file, and when the content, mode or owner of one of its files has
  * changed: the configuration itself, or the CSV file with its machines. Reloads run one after another, and the last one wins. If the new
  * configuration cannot be read or used, the reason is logged and the old one stays in use.
  *
@@ -32,12 +34,11 @@ const checksUntilComplete = 30;
 export function watchConfig(
   file: string,
   serving: Pick<Serving, "replace" | "outdated" | "accepted"> & {
-    readonly lightsout: Partial<Pick<Serving["lightsout"], "fingerprint" | "worker">>;
+    readonly lightsout: Partial<Pick<Serving["lightsout"], "fingerprint" | "url" | "worker">>;
   },
   options: { log: Pick<RuntimeLog, "note">; everyMs?: number; read?: FileVersions },
-): Stop {
+): Stop & { readonly reload: ReloadQueue["add"] } {
   const { log, everyMs = 1000, read = new Map([[resolve(file), versionOf(file)]]) } = options;
-  let working: Promise<void> = Promise.resolve();
   let stopped = false;
   /** Timer that retries a configuration that could not be used yet. */
   let again: NodeJS.Timeout | undefined;
@@ -46,20 +47,20 @@ export function watchConfig(
   let seen = "";
   let checks = 0;
 
-  const reload = async (why: string): Promise<void> => {
-    if (stopped) return;
+  const reload = async (why: string): Promise<Reloaded> => {
+    if (stopped) throw new LightsoutError("LO_RELOAD", "Lightsout is stopping", { hint: "It reads the files when it starts again" });
     clearTimeout(again);
     let loaded: LoadedConfig | undefined;
     try {
       loaded = loadConfig(file, { env: process.env, onFile: noteVersions(read) });
-      const before = serving.lightsout.fingerprint;
+      const before = serving.lightsout;
       const { config, inventory } = loaded;
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} was reloaded${changes.length === 0 ? ", with no changes" : `: it ${changes.join("; ")}`}`);
       register();
-      logWarnings(loaded, log);
-      const { fingerprint } = serving.lightsout;
-      if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
+      const warnings = [...warningsOf(loaded), ...apiChanges(before, serving.lightsout)];
+      for (const warning of warnings) log.note("warn", warning);
+      return { changes, warnings, sharedStore: config.store.kind === "nats" };
     } catch (error) {
       const code = error instanceof LightsoutError ? error.code : undefined;
       if (code === tooEarly) again = setTimeout(() => queue("tried again"), 10 * everyMs).unref();
@@ -73,12 +74,12 @@ export function watchConfig(
       }
       logged = reason;
       serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
+      throw error;
     }
   };
-  const queue = (why: string) => {
-    working = working.then(() => reload(why));
-    return working;
-  };
+  const reloads = createReloadQueue(reload);
+  // `reload` has reported its failure.
+  const queue = (why: string) => reloads.add(why).catch(() => undefined);
   const check = async () => {
     const now = (await Promise.all([...read.keys()].map(fileVersion))).join("\n");
     checks = now === seen ? checks + 1 : 0;
@@ -97,14 +98,23 @@ export function watchConfig(
     if (worker) registerController(worker.runtime, running.health);
   };
   register();
-  return async () => {
+  const stop = async () => {
     stopped = true;
     clearTimeout(again);
     process.off("SIGHUP", hangUp);
     await running();
-    await working;
+    await reloads.idle();
   };
+  return Object.assign(stop, { reload: reloads.add });
 }
+
+type Api = Partial<Pick<Serving["lightsout"], "fingerprint" | "url">>;
+
+/** What the clients of the API must change after a reload. */
+const apiChanges = (before: Api, { fingerprint, url }: Api): string[] => [
+  ...(url === before.url ? [] : [`The API has moved to ${url}`]),
+  ...(fingerprint === undefined || fingerprint === before.fingerprint ? [] : [`The API has a new key. ${fingerprintHint(fingerprint)}`]),
+];
 
 /** The message that tells people which fingerprint to expect when they log in. */
 export const fingerprintHint = (fingerprint: string) => `Check that \`lightsout login\` shows this certificate fingerprint: ${fingerprint}`;

@@ -6,7 +6,7 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
-import type { MachineRow } from "#adapters/operator/port.ts";
+import type { MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import {
   allowForRealTimeouts,
@@ -45,6 +45,7 @@ import { openChats } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
+import { nextTickIn } from "./schedules.ts";
 import { createSerialsOf } from "./serials.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
@@ -96,6 +97,8 @@ export interface ComposeOptions {
   readonly drills?: boolean;
   /** Listen address that overrides the configured one. */
   readonly listen?: string | undefined;
+  /** Handles `lightsout reload`. Default: it is refused. */
+  readonly reload?: OperatorApi["reload"];
   /** Default: a store and listeners of its own. */
   readonly shared?: SharedResources;
 }
@@ -105,7 +108,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
   const stops = createStops(options.log);
   try {
     const parts = await openParts(config, options, stops);
-    const interfaces = await openInterfaces(config, parts, stops);
+    const interfaces = await openInterfaces(config, parts, stops, options.reload);
     const addresses = await startListeners(config, { ...parts, ...interfaces }, stops, options.listen);
     await startWork(config, { ...parts, ...interfaces }, stops);
     const { inventory, ports, store, worker } = parts;
@@ -175,7 +178,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
 }
 
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
-async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
+async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops, reload: ComposeOptions["reload"]) {
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
   const { arms, unknown } = parts.netboot;
   const { signOn, tokens, url } = config.http;
@@ -183,7 +186,8 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
   const tokenUses = opened(createTokenUses(store, systemClock, log));
   const chats = await openChats(config);
   const operator = createOperatorApi({
-    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
+    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally, reload },
+    nextTick: nextTickIn(config.timezone),
     ...createDeclared({ config, ports, arms, unknown, refused }),
     stopFile: parts.stopped,
     consoleOf: parts.powers.consoleOf,

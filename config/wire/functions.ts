@@ -2,7 +2,15 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { nearest } from "#adapters/inventory/mod.ts";
-import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited, shadowsBuiltin } from "#events";
+import {
+  builtinEvents,
+  type EventDefinition,
+  type FunctionSpec,
+  LightsoutError,
+  leavesGateUnawaited,
+  shadowsBuiltin,
+  stableId,
+} from "#events";
 import baselineAccept from "#functions/baseline-accept.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
@@ -130,7 +138,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     const [why, hint = ""] = mistakeIn(spec, own) ?? [];
     if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
     const gatesEarly = !spec?.apiVersion && sources.some(leavesGateUnawaited);
-    own.push({ ...withImpliedPorts(spec as FunctionSpec), file: path, ...(gatesEarly && { gatesEarly }) });
+    own.push({ ...withImpliedPorts(spec as FunctionSpec), file: path, digest: stableId(...sources), ...(gatesEarly && { gatesEarly }) });
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
 }

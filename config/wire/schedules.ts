@@ -8,6 +8,7 @@ import {
   stableId,
   type Worker,
 } from "#events";
+import type { NextTick } from "#functions/operator/functions.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
 
@@ -47,6 +48,12 @@ export const functionSchedules = (functions: readonly FunctionSpec[]): readonly 
   [...new Set(functions.map(({ on }) => on))].flatMap(({ schedule, type }) =>
     schedule ? [{ ...schedule, name: `function/${type}`, type, isOwn: true as const }] : [],
   );
+
+/** @param timezone that of the site, for a schedule without one */
+export const nextTickIn =
+  (timezone: string): NextTick =>
+  ({ on: { schedule } }, now) =>
+    schedule && readCron(schedule.cron, schedule.timezone ?? timezone)?.next(now);
 
 /**
  * Publishes each schedule's event when it is due. Each due time leads to only one event, however many workers publish it and however often

@@ -111,7 +111,7 @@ export const attestationEnded = defineEvent("attestation-ended", {
 /** For the audit log: a known caller was refused, or did something that has no event of its own, such as a login. */
 export const auditNoted = defineEvent("audit-noted", {
   schema: z.strictObject({
-    what: z.enum(["login", "logout", "link-made", "session-revoked", "disarm", "clear-outages", "console", "refused", "backup"]),
+    what: z.enum(["login", "logout", "link-made", "session-revoked", "disarm", "clear-outages", "console", "refused", "backup", "reload"]),
     detail: z.string(),
     machine: z.string().optional(),
     from: z.string().optional(),

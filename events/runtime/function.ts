@@ -53,6 +53,8 @@ export interface FunctionSpec {
   readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */
   readonly file?: string | undefined;
+  /** A digest of that file and of those that it imports. */
+  readonly digest?: string | undefined;
   /** The site's configured budgets for restarts. */
   readonly budget?: { readonly perMachine: readonly Rate[]; readonly fleet: Rate } | undefined;
   /** Default: an interrupted run that has done more than cordon its machine parks. */

@@ -155,5 +155,5 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
   };
 }
 
-/** Whether a note records a request about a machine. */
-const isRequestNote = (what: unknown): boolean => what === "disarm" || what === "console" || what === "clear-outages";
+/** Whether a note records a request, and not an access. */
+const isRequestNote = (what: unknown): boolean => ["disarm", "console", "clear-outages", "reload"].includes(String(what));

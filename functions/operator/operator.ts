@@ -42,7 +42,7 @@ import { createEventFeed } from "./feed.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { viewFleet } from "./fleet-view.ts";
-import { createFunctionList } from "./functions.ts";
+import { createFunctionList, type NextTick } from "./functions.ts";
 import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
@@ -72,6 +72,8 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   readonly consoleOf?: ConsoleOf;
   readonly drills: boolean;
   readonly tally?: Tally;
+  readonly nextTick?: NextTick;
+  readonly reload?: OperatorApi["reload"];
 }
 
 /** Returns a function that creates the guards for one view of the fleet. It reads the STOP file once, not for each machine. */
@@ -158,7 +160,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     identify: identifyOver(runtime, ports, ingress),
     testMessages: options.testMessages,
     ...createDeadLetters(runtime),
-    functions: createFunctionList(runtime),
+    functions: createFunctionList(runtime, options.nextTick),
+    ...(options.reload && { reload: options.reload }),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
     report: (query) => readReport(sources, query),

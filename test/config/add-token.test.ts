@@ -9,7 +9,7 @@ import { addToken } from "#config/add-token.ts";
 import { checkFile } from "#config/check/check.ts";
 import { checkServer } from "#config/doctor/server.ts";
 import { loadConfig } from "#config/load.ts";
-import { logWarnings } from "#config/serve/start.ts";
+import { warningsOf } from "#config/serve/start.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { shellBlocks } from "#test/docs/pages.ts";
 
@@ -90,7 +90,7 @@ test.for(["role: viewer", "role: admin, program: true", "role: admin, expires: 2
     const { create, env, file, load } = createSite(`http: { tokens: [${item(keys)}] }`);
     const warned = async ({ out }: { out: string }) => {
       const logged: string[] = [];
-      logWarnings(load(), { note: (_, line) => logged.push(line) });
+      logged.push(...warningsOf(load()));
       const doctor = await checkServer(load().config, { host: "127.0.0.1", port: 0 }, { running: undefined, now: Date.now });
       const all = [out, logged, doctor.filter(({ result }) => result === "warning"), (await checkFile({ config: file }, env)).warnings];
       return all.map((one) => JSON.stringify(one).includes("Nobody has a valid admin token"));

@@ -1,18 +1,19 @@
 import { spawn } from "node:child_process";
-import { chmodSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { hostname, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { tooEarly } from "#config/serve/live-reload.ts";
 import { watchConfig } from "#config/serve/watch-config.ts";
 import { LightsoutError } from "#events";
+import { createRig } from "#test/adapters/cli/rig.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 
 const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
 
 /** `lightsout serve` as a process of its own, on a file that can be written again. */
-function serve(text: string) {
+function serve(text: string, prepare?: (folder: string) => void) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-follow-"));
   const file = join(folder, "lightsout.yaml");
   const write = (content: string) => {
@@ -21,6 +22,7 @@ function serve(text: string) {
     renameSync(`${file}.new`, file);
   };
   write(text);
+  prepare?.(folder);
   const child = spawn(process.execPath, [main, "serve", "--config", file], { cwd: folder, env: process.env });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (said += String(chunk)));
@@ -71,6 +73,44 @@ test("serve reads its file when it changes and on SIGHUP; a file with errors cha
 
   child.kill("SIGTERM");
   expect(await ended).toBe(0);
+});
+
+test("lightsout reload says what changed or why it failed", async () => {
+  const first = config("  - name: one\n", "functions: ./own\n");
+  const { child, file, said, says } = serve(first, (folder) => mkdirSync(join(folder, "own/shared"), { recursive: true }));
+  await says("serves at");
+  const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
+  const { run } = await createRig({ hooks: { env: { LIGHTSOUT_URL: url } } });
+  const save = (name: string, code: string) => writeFileSync(join(dirname(file), "own", name), code, { mode: 0o600 });
+  const saveFunction = (id: string) =>
+    save(
+      `${id}.mjs`,
+      `import { defineCommand, defineFunction } from "lightsout";
+      import { reply } from "./shared/reply.mjs";
+      const on = defineCommand("${id}", { role: "viewer", description: "Reply" });
+      export default defineFunction({ id: "${id}", apiVersion: 2, on }, async () => reply);`,
+    );
+  const instance = `Reloaded Lightsout on ${hostname()} (process ${child.pid})`;
+
+  save("shared/reply.mjs", "export const reply = 1;");
+  for (const id of ["ping", "pong"]) saveFunction(id);
+  expect(await run("reload")).toMatchObject({ exit: 0, out: `${instance}. The reload:\n  adds the functions ping, pong` });
+
+  save("shared/reply.mjs", "export const reply = 2;");
+  rmSync(join(dirname(file), "own/pong.mjs"));
+  child.kill("SIGHUP");
+  await says(`SIGHUP: ${file} was reloaded: it removes the function pong; changes the code of the function ping`);
+  for (const { out } of await Promise.all([run("reload"), run("reload"), run("reload")]))
+    expect(out).toMatch(/with no changes\nAlready loaded at .*:\n {2}removes the function pong/);
+
+  save("ping.mjs", "\nthrow new Error('a mistake');");
+  const failed = await run("reload");
+  expect([failed.exit, failed.err]).toEqual([1, expect.stringMatching(/previous configuration stays in use: .*ping\.mjs:2: .*a mistake/s)]);
+  expect((await run("functions")).out).toMatch(/ping +own/);
+  expect((await run("audit")).out).toContain("reload");
+
+  saveFunction("ping");
+  expect((await run("reload")).out).toContain("with no changes");
 });
 
 test("a file that everybody may write to is not used until its mode is corrected; the previous configuration stays in use", async () => {

@@ -17,8 +17,9 @@ export function functionsCommand(program: Command, shell: Shell): void {
       shell.action(async () => {
         const answer = await shell.client.get<{ functions: FunctionView[] }>("/v1/functions");
         shell.show(answer, () => [
-          ...table(["FUNCTION", "KIND", "TRIGGER", "STATE", "LAST RUN", "RECENT"], answer.functions.map(row)),
+          ...table(["FUNCTION", "KIND", "TRIGGER", "STATE", "LAST RUN", "RECENT", "NEXT RUN"], answer.functions.map(row)),
           ...answer.functions.flatMap(pauseNote),
+          ...answer.functions.flatMap(failureNote),
         ]);
         return "ok";
       }),
@@ -48,11 +49,22 @@ export function functionsCommand(program: Command, shell: Shell): void {
     );
 }
 
-function row({ builtin, id, open, paused, recent, trigger }: FunctionView): (string | undefined)[] {
+function row({ builtin, id, nextAt, open, paused, recent, trigger }: FunctionView): (string | undefined)[] {
   const counts = [...Map.groupBy(recent, ({ outcome }) => outcome.status)].map(([status, runs]) => `${runs.length} ${status}`);
   const results = [...(open > 0 ? [`${open} open`] : []), ...counts].join(", ");
-  return [id, builtin ? "built-in" : "own", trigger, paused ? "paused" : "active", recent[0]?.run.slice(0, 12), results || undefined];
+  return [
+    id,
+    builtin ? "built-in" : "own",
+    trigger,
+    paused ? "paused" : "active",
+    recent[0]?.run.slice(0, 12),
+    results || undefined,
+    nextAt,
+  ];
 }
+
+const failureNote = ({ failing, id, lastError }: FunctionView): string[] =>
+  failing && lastError ? [`${id} failed at ${lastError.at}: ${lastError.detail}`] : [];
 
 const pauseNote = ({ id, paused }: FunctionView): string[] =>
   paused ? [`${id} was paused by ${personText(paused.by)} at ${paused.since}${paused.reason ? `: ${paused.reason}` : ""}`] : [];

@@ -12,6 +12,7 @@ import { shell } from "./shell.ts";
 import { Audit } from "./views/audit.ts";
 import { Capacity } from "./views/capacity.ts";
 import { Fleet } from "./views/fleet.ts";
+import { Functions } from "./views/functions.ts";
 import { Login, logInByLink } from "./views/login.ts";
 import { Machine } from "./views/machine.ts";
 import { Now } from "./views/now.ts";
@@ -27,6 +28,7 @@ function Content({ board }: { board: Board }): View {
   if (view === "") return h(Now, { board });
   if (view === "machines") return id ? h(Machine, { board, name: id }) : h(Fleet, { board });
   if (view === "runs") return id ? h(Run, { board, id }) : h(Runs, { board });
+  if (view === "functions") return h(Functions, { board });
   if (view === "audit") return h(Audit, { machine: id });
   if (view === "report") return h(Report, {});
   if (view === "capacity") return h(Capacity, { board });

@@ -195,6 +195,22 @@ export const poolOrders = {
   trust: trust("pool"),
 } as const satisfies Record<string, Order>;
 
+/** What can be ordered for a function. */
+export const functionOrders = {
+  pause: order(
+    "Pause",
+    "Stops new runs of this function. Automatic work such as a recovery waits, and other events are refused. Started runs continue.",
+    [reason],
+    at("POST", "v1/functions/*/pause"),
+  ),
+  resume: order(
+    "Resume",
+    "Lets the function run again, and clears the reports of its past failures.",
+    [],
+    at("POST", "v1/functions/*/resume"),
+  ),
+} as const satisfies Record<string, Order>;
+
 /** Ends the wake of a machine that was ordered for this time. */
 export const cancelWake = (at: string): Order =>
   order("Cancel the wake", "If it is awake, it sleeps again when it is idle.", [], (machine) =>

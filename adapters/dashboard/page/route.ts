@@ -46,6 +46,7 @@ export const views = [
   { view: "", name: "Now", key: "n", mark: "now" },
   { view: "machines", name: "Machines", key: "m", mark: "machines" },
   { view: "runs", name: "Runs", key: "r", mark: "runs" },
+  { view: "functions", name: "Functions", key: "f", mark: "function" },
   { view: "capacity", name: "Capacity", key: "c", mark: "asleep" },
   { view: "report", name: "Report", key: "o", mark: "report" },
 ] as const;

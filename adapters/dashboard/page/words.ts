@@ -53,7 +53,8 @@ export const readable = (text: string): string =>
 /** Such as ` by Anna`. Without tokens, everybody is called “local”, which names nobody. */
 export const byWhom = (name: string): string => (name === "local" ? "" : ` by ${name}`);
 
-const statuses: Readonly<Record<RunLine["status"], string>> = {
+/** The word for each status of a run. */
+export const statuses: Readonly<Record<RunLine["status"], string>> = {
   queued: "Queued",
   running: "Running",
   waiting: "Waiting",

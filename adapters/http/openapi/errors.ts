@@ -48,6 +48,8 @@ export const errorGroups = {
   snapshots: { 409: ["LO_NOT_CONFIGURED"], 502: ["LO_SNAPSHOT"] },
   /** It reads the whole store. */
   backup: { 409: ["LO_UNSUPPORTED"] },
+  /** It reloads the configuration. */
+  reload: { 409: ["LO_RELOAD", "LO_RELOAD_LATER", "LO_UNSUPPORTED"] },
   /** It logs a browser in. */
   login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 403: ["LO_HTTP_FORBIDDEN"], 507: ["LO_STORE_FULL"] },
   /** It makes a one-time link. */

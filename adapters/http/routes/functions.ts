@@ -9,6 +9,12 @@ const functionView = z.strictObject({
   id: z.string(),
   builtin: z.boolean(),
   trigger: z.string().describe("the trigger, as display text"),
+  nextAt: z.string().exactOptional().describe("when its schedule is next due; absent while it is paused"),
+  failing: z.literal(true).exactOptional().describe("it is listed as the problem function-error"),
+  lastError: z
+    .strictObject({ run: z.string(), at: z.string(), detail: z.string() })
+    .exactOptional()
+    .describe("its latest failed run; detail ends with the file and line, if they are known"),
   paused: z.strictObject({ by: z.string(), since: z.string(), reason: z.string().exactOptional() }).exactOptional(),
   open: z.int().describe("how many of its runs have not finished"),
   recent: z.array(z.strictObject({ run: z.string(), at: z.string(), outcome })).describe("up to ten finished runs, newest first"),

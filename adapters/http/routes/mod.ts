@@ -18,6 +18,7 @@ import { monitoringRoutes } from "./monitoring.ts";
 import { netbootRoutes } from "./netboot.ts";
 import { notifyRoutes } from "./notify.ts";
 import { recoverRoutes } from "./recover.ts";
+import { reloadRoutes } from "./reload.ts";
 import { reportRoutes } from "./report.ts";
 import { runRoutes } from "./runs.ts";
 import { sessionRoutes } from "./session.ts";
@@ -47,6 +48,7 @@ export const routes: readonly Route[] = [
   ...consoleRoutes,
   ...attestationRoutes,
   ...configRoutes,
+  ...reloadRoutes,
   ...netbootRoutes,
   ...snapshotRoutes,
   ...holdRoutes,

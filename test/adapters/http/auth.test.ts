@@ -77,6 +77,7 @@ const matrix: readonly {
   },
   { route: "GET /v1/config/check", path: "/v1/config/check?machine=r740-01", least: "viewer" },
   { route: "POST /v1/config/accept", body: { id: "3f9c2a77b1d0" }, least: "admin", status: 202 },
+  { route: "POST /v1/reload", least: "admin" },
   { route: "GET /v1/machines/:name/config", path: "/v1/machines/r740-01/config", least: "operator" },
   { route: "GET /v1/machines/:name/config/diff", path: "/v1/machines/r740-01/config/diff", least: "operator" },
   { route: "GET /v1/arms", least: "viewer" },

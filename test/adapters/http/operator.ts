@@ -191,6 +191,7 @@ export function createFakeOperator(): FakeOperator {
       const verdicts = [{ guard: "trust", says: "ask", reason: "trust is ask" }] as const;
       return [{ function: "power-cycle", steps: [{ step: "power off", what: "cuts the power", verdicts }], stops: "a person is asked" }];
     },
+    reload: async () => ({ changes: ["adds r740-02"], warnings: [], sharedStore: true }),
     testMessages: async ({ person = "sam" }) => [{ person, service: "ntfy" }],
     attested: async () => state.word ?? { counts: true, power: "off, attested" },
     async identify(machine, seconds, actor) {

@@ -67,7 +67,8 @@ export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "
 export function attentionLine(entry: AttentionEntry): Line {
   const { actions, commands, hands, id, machines, run, since, what, why } = entry;
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
-  const to = run ? toRun(run) : toMachines;
+  const culprit = actions?.find(({ verb }) => verb.startsWith("functions "))?.target;
+  const to = run ? toRun(run) : (toMachines ?? (culprit && `#/functions?${new URLSearchParams({ q: culprit })}`));
   const revives = actions?.some(({ args, target, verb }) => verb === "revive" && target === machines[0] && !args);
   const below = html`${why}${hands && html`<p>Manual step: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {

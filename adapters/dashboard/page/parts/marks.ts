@@ -43,6 +43,7 @@ const shapes = {
   machines: { line: "M2 2.8h12v4H2zm0 6.4h12v4H2zM4.5 4.8h.01m-.01 6.4h.01" },
   find: { line: `${circle(4.5, 7, 7)}M10.5 10.5 14 14` },
   report: { line: "M3 13.5v-5m5 5v-11m5 11V6" },
+  function: { line: "M5 4.5 1.5 8 5 11.5m6-7L14.5 8 11 11.5M9 3l-2 10" },
   runs: { line: "M2 4h5m-1 4h6m-2 4h4" },
 };
 
