@@ -17,8 +17,11 @@ async function outcomeOf(functions, minutes = 2) {
   return { runs: runs.length, open: (await site.worker.runs.open()).length, problems };
 }
 
-test.each([post, () => Promise.reject(new Error("no"))])("a function is not started by its own end", async (handler) => {
-  expect(await outcomeOf([work, own("hook", runFinished, handler)])).toEqual({ runs: 2, open: 0, problems: [] });
+test.each([
+  [post, []],
+  [() => Promise.reject(new Error("no")), ["function-error/hook"]],
+])("a function is not started by its own end", async (handler, problems) => {
+  expect(await outcomeOf([work, own("hook", runFinished, handler)])).toEqual({ runs: 2, open: 0, problems });
 });
 
 test("functions that emit each other's events are stopped, and an onlooker is not blamed", async () => {
