@@ -1,6 +1,7 @@
 // When the site's functions are loaded anew, and what a file that cannot be loaded means for a start, a reload and a check.
 import { createMemoryStore, type FunctionSpec, systemClock } from "#events";
-import { folderVersion } from "../wire/function-files.ts";
+import { folderVersion, functionFiles } from "../wire/function-files.ts";
+import { digestOf } from "../wire/function-sources.ts";
 import { openSiteCode, type SiteCode, type SiteCodeConfig, type SiteCodeSurroundings } from "./site-code.ts";
 
 /** Loads the functions of one configuration. Each result must be closed. */
@@ -9,7 +10,7 @@ export type SiteCodeLoader = (config: SiteCodeConfig, surroundings: SiteCodeSurr
 interface Opened {
   readonly code: SiteCode;
   /** Changes with the code and its limits. */
-  readonly version: string;
+  readonly version: string | undefined;
   /** Those of the newest configuration that uses the code. */
   readonly latest: { surroundings: SiteCodeSurroundings };
   users: number;
@@ -22,7 +23,7 @@ interface Opened {
 export function createSiteCodeLoader(): SiteCodeLoader {
   let inUse: Opened | undefined;
 
-  async function open(config: SiteCodeConfig, surroundings: SiteCodeSurroundings, version: string): Promise<Opened> {
+  async function open(config: SiteCodeConfig, surroundings: SiteCodeSurroundings, version: string | undefined): Promise<Opened> {
     const latest = { surroundings };
     const code = await openSiteCode(config, {
       ...surroundings,
@@ -38,8 +39,8 @@ export function createSiteCodeLoader(): SiteCodeLoader {
 
   return async (config, surroundings) => {
     const { functionLimits, functions } = config;
-    const version = JSON.stringify([functions, functions && folderVersion(functions), functionLimits]);
-    const opened = inUse?.version === version && inUse.code.failures.size === 0 ? inUse : await open(config, surroundings, version);
+    const version = JSON.stringify(functions && [functions, folderVersion(functions), functionFiles(functions).map(digestOf), functionLimits]);
+    const opened = inUse && inUse.version === version && inUse.code.failures.size === 0 ? inUse : await open(config, surroundings, version);
     opened.users += 1;
     return {
       ...opened.code,

@@ -7,7 +7,7 @@ export type Verb =
   | "approve" | "attest" | "cancel" | "capacity" | "check" | "config accept" | "config apply" | "config check" | "config diff" | "doctor"
   | "remove" | "replace"
   | "baseline accept" | "baseline show"
-  | "firmware" | "functions" | "functions pause" | "functions resume"
+  | "firmware" | "functions" | "functions pause" | "functions resume" | "reload"
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"

@@ -150,6 +150,8 @@ const kinds = {
   // Functions
   "function-paused": {},
   "function-error": {},
+  "function-fault": {},
+  "function-disabled": {},
   "function-loop": {},
   "function-budget": {},
 

@@ -12,6 +12,8 @@ import {
   type RunSummary,
 } from "#events";
 import { type OpenFailure, openFailure } from "./failures.ts";
+import { fileProblem } from "./file-problems.ts";
+import { faultsRecord } from "./records.ts";
 import { followResults } from "./results.ts";
 
 /** How long a stopped loop or a refused restart stays listed. */
@@ -22,7 +24,7 @@ export function functionProblems({ clock, picture, specs, store }: BaseContext):
   const readResults = followResults(store);
   const byId = new Map(specs.map((spec) => [spec.id, spec]));
   return async () => {
-    const [results, pauseOf] = await Promise.all([readResults(), pausesIn(picture)]);
+    const [results, pauseOf, faults = {}] = await Promise.all([readResults(), pausesIn(picture), faultsRecord.inPicture(picture)]);
     // Whoever pauses, resumes or removes a function has dealt with its faults.
     const isOpen = ({ outcome, updatedAt }: RunSummary, withinMs: number): boolean =>
       clock.now() - Date.parse(updatedAt) < withinMs &&
@@ -32,6 +34,10 @@ export function functionProblems({ clock, picture, specs, store }: BaseContext):
       (run) => `${run.outcome?.fault?.kind}/${culpritsOf(run)}`,
     );
     return [
+      ...Object.entries(faults).flatMap(([name, fault]) => {
+        const { function: id = "" } = fault;
+        return fileProblem(name, fault, { event: byId.get(id)?.on.type, now: clock.now(), pause: pauseOf(id) }) ?? [];
+      }),
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
       ...specs.flatMap((spec) => ofFailure(spec.id, openFailure(spec, results, pauseOf(spec.id), clock.now()))),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
@@ -40,7 +46,7 @@ export function functionProblems({ clock, picture, specs, store }: BaseContext):
 }
 
 function ofPause({ id, on, own }: FunctionSpec, pause: PauseSetting | undefined): Problem[] {
-  if (!pause?.isPaused || own === "added") return [];
+  if (!pause?.isPaused || pause.disabledCode !== undefined || own === "added") return [];
   return [
     {
       kind: "function-paused",

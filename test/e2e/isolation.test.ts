@@ -72,7 +72,6 @@ for (const name of ["the embedded store", "nats-server"]) {
           return summary?.status === "finished" && summary.reason;
         });
       const status = async () => JSON.stringify(await site.call("GET", "/v1/status"));
-      const attention = async () => JSON.stringify(await site.call("GET", "/v1/attention"));
       const marks = () => readFileSync(join(site.folder, "marks"), "utf8");
       await site.start();
 
@@ -88,7 +87,8 @@ for (const name of ["the embedded store", "nats-server"]) {
       })();
       const play = async () => {
         for (let count = 0; count < 40; count += 1) await send("hang");
-        await site.until("a healthy machine", async () => (await site.call("GET", "/v1/machines/gpu")).seenHealthy);
+        // Only a machine that was seen healthy is recovered, and not within the grace period after a start.
+        await sleep(20_000);
         site.rack.host("gpu").faults.hang = true;
         for (const [id, [, reason]] of Object.entries(inRun)) {
           const said = await ended(await send(id));
@@ -106,7 +106,7 @@ for (const name of ["the embedded store", "nats-server"]) {
 
       const ids = [...Object.keys(inRun), ...Object.keys(atImport)];
       await site.until("status names each function", () => status().then((text) => ids.every((id) => text.includes(id))));
-      const { entries } = JSON.parse(await attention());
+      const { attention: entries } = await site.call("GET", "/v1/attention");
       for (const [id, [, reason]] of Object.entries(atImport)) {
         const entry = JSON.stringify(entries.find(({ what }) => what.includes(id)));
         expect.soft(entry, id).toMatch(reason);

@@ -37,6 +37,8 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/firmware-drift.* firmwareDriftRecord",
     "seen/flash.* flashRecord",
     "seen/foreign-cordon.* cordonRecord",
+    "seen/functions.descriptions descriptionsRecord",
+    "seen/functions.faults faultsRecord",
     "seen/gpu-reports.* reportsRecord",
     "seen/gpus.* gpusRecord",
     "seen/grace.now graceRecord",

@@ -17,6 +17,19 @@ export const instanceHelp = {
       step("Resume it, which also clears its past failures", "lightsout functions resume <function>"),
     ],
   },
+  "function-fault": {
+    meaning: "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
+    steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
+  },
+  "function-disabled": {
+    meaning: "One of your functions does not run. If it replaces a built-in function, the built-in one does not run either.",
+    causes: "Its file cannot be imported, its import ended or blocked the process, or it ended the process three times in a week.",
+    steps: [
+      step("Correct or remove the file, then load the new code", "lightsout reload"),
+      step("If the code is right and the cause is gone, enable a disabled function again", "lightsout functions resume <function>"),
+    ],
+  },
   "function-loop": {
     meaning: "Lightsout stopped a loop of functions that trigger each other.",
     causes: "A function reacts to an event that its own run causes.",

@@ -53,7 +53,7 @@ describe.concurrent("the process of a site's functions", () => {
     expect(await site.problem("function-disabled")).toMatchObject({
       severity: "normal",
       what: "The function bad is disabled",
-      commands: ["lightsout functions resume bad"],
+      commands: ["lightsout reload", "lightsout functions resume bad"],
     });
     expect(await site.run("bad", { machine: "gpu", reason: "go" })).toMatch(/^refused: .*(paused|disabled)/);
     expect(await site.ended(bystander)).toBe("ok");
