@@ -16,11 +16,11 @@ const handWritten = (perform) =>
     `${helpers}
     const send = () => appendFileSync(file("sent"), "sent\\n");
     await step.act("press", {
-      machine: "gpu", verb: "service-restart", settle: "5m", timeout: "4m", undo: "press again",
+      machine: "gpu", verb: "settle-node", settle: "5m", timeout: "4m", undo: "press again",
       observe: async () => ({ is: existsSync(file("sent")) ? "done" : "not-done", seen: "looked" }),
-      async perform(permit) { admit(permit, "gpu", "service-restart"); ${perform}; return "pressed"; },
+      async perform(permit) { admit(permit, "gpu", "settle-node"); ${perform}; return "pressed"; },
     }, { attempts: 3 });`,
-    'acts: ["service-restart"]',
+    'acts: ["settle-node"]',
   ).replace('settle: "5m", timeout: "4m"', perform.includes("block") ? "$&" : 'settle: "40s", timeout: "30s"');
 
 const requests = ({ folder }) => (existsSync(join(folder, "sent")) ? readFileSync(join(folder, "sent"), "utf8").split("\n").length - 1 : 0);
@@ -56,7 +56,7 @@ describe.concurrent("an act behind the bridge happens at most once", () => {
   test("when it ends its own process after the request: the run parks, because nobody can tell what happened", async (context) => {
     const site = await startSite(context, { "press.ts": handWritten("await permit.gate(); send(); process.reallyExit(1)") });
     const run = await site.send("press");
-    context.expect(await site.ended(run)).toMatch(/exited with code 1, and it is unknown whether service-restart happened/);
+    context.expect(await site.ended(run)).toMatch(/exited with code 1, and it is unknown whether settle-node happened/);
     await site.scene.call("POST", `/v1/runs/${run}/resume`, { step: "press", word: "happened" });
     await site.scene.until("it goes on", async () => (await site.journal(run)).at(-1).is === "finished");
     context.expect([await site.ended(run), requests(site)]).toEqual(["ok", 1]);
