@@ -12,6 +12,9 @@ type Of<Is extends Fact["is"]> = Extract<Entry, { is: Is }>;
 /** The step at which an interrupted run parks if it cannot go on by itself. */
 export const restOfWork = "the rest of its work";
 
+/** The step at which a run parks after repeated crashes. A journal does not name the step that is in progress. */
+export const crashedStep = "the step that was executing";
+
 /** The entries since the run last began: at its start, or anew. */
 export function sinceBeginning(entries: readonly Entry[]): readonly Entry[] {
   const begun = entries.findLastIndex(({ is }) => is === "restarted");

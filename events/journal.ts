@@ -123,7 +123,8 @@ export type Fact =
   | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string; readonly position?: number }
   /** The function begins anew, at this event position. */
   | { readonly is: "restarted"; readonly revision: number; readonly position: number }
-  | { readonly is: "fenced"; readonly victim: string }
+  /** `crashes` is set after a worker's death: at how many deaths in a row the run was executing, without progress in between. */
+  | { readonly is: "fenced"; readonly victim: string; readonly crashes?: number }
   /** The run's worker is stopping. Another worker may take the run immediately, without waiting until the lease expires. */
   | { readonly is: "released" }
   | {

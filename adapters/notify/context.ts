@@ -13,6 +13,8 @@ export interface NotifierContext {
   ingressOf(kind: string): string;
   /** Tells a monitor that Lightsout works. */
   readonly heartbeat?: ((signal: AbortSignal) => Promise<void>) | undefined;
+  /** Whether this process has run for long enough to send the heartbeat. Default: it has. */
+  readonly allowsHeartbeat?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
 }
 
 /** Who is told what, and when. Times are milliseconds since the epoch. */

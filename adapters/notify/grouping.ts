@@ -44,6 +44,8 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
     const { id, machines, run = "", since } = entry;
     const kind = kindOfEntry(entry);
     const question = kind === "question" ? questions.get(run) : undefined;
+    // The process that keeps restarting has sent this directly, before its start.
+    if (kind === "crash-loop") return [];
     // The list lags some seconds behind an answer.
     if (kind === "question" && !question) return [];
     if (kind === "off" && isWithin(recoveryBeginsMs, Date.parse(since), runtime.clock.now())) return [];

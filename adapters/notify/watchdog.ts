@@ -59,6 +59,7 @@ export function startWatchdog(
   }
 
   async function beat(signal: AbortSignal): Promise<void> {
+    if (context.allowsHeartbeat && !(await context.allowsHeartbeat(signal))) return;
     const canNotify = recipients.length === 0 || !recipients.every(audience.isUnreachable);
     if (canNotify) onHeartbeat(await context.heartbeat?.(signal).then(() => undefined, explain));
   }

@@ -1,19 +1,25 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import type { DirectMessages, OpenMessages } from "#adapters/notify/direct.ts";
-import { type Clock, explain, LightsoutError, type RuntimeLog, runController, type Stop } from "#events";
+import { z } from "zod";
+import type { Alert, DirectMessages, OpenMessages } from "#adapters/notify/direct.ts";
+import { type Clock, explain, LightsoutError, type RuntimeLog, renderProblem, runController, type Stop } from "#events";
 import type { Environment } from "../schema/secret.ts";
-import { openFailureRecord } from "./failure-record.ts";
+import type { Crashes } from "../wire/compose.ts";
+import { createCrashCount } from "./crash-count.ts";
+import { openStateRecord } from "./failure-record.ts";
 
 const requestMs = 20_000;
 /** A failure is over when Lightsout has run for this long. So a process that fails right after each start notifies once. */
 const stableMs = 60_000;
 const retryMs = 30_000;
 
-/** Notifies `urgent` that Lightsout cannot run: once, however often a supervisor restarts it. */
+/** Who was notified. */
+const schema = z.object({ incident: z.string(), sent: z.record(z.string(), z.object({ id: z.string(), reference: z.string() })) });
+
+/** Notifies `urgent` that Lightsout cannot run or keeps restarting: once, however often a supervisor restarts it. */
 export interface FailureNotice {
-  /** Calls `start`, and reports its failure before it rejects. */
-  starting<Started>(start: () => Promise<Started>, stop: AbortSignal): Promise<Started>;
+  /** Reports repeated crashes, then calls `start`, and reports its failure before it rejects. */
+  starting<Started>(start: (crashes: Crashes) => Promise<Started>, stop: AbortSignal): Promise<Started>;
   /** Reports a failure. `what` follows "Lightsout on <host>". Returns false if the next process would report it again. */
   report(what: string, error: unknown): Promise<boolean>;
   /** Resolves the messages about an earlier failure when this process has run for a while. */
@@ -28,7 +34,8 @@ interface Options {
 
 /** Creates the notice for a configuration file, which may be invalid. */
 export function createFailureNotice(file: string, { clock, env, log }: Options): FailureNotice {
-  const record = openFailureRecord(file, env);
+  const record = openStateRecord("failed", schema, file, env);
+  const crashes = createCrashCount(file, { clock, env, log });
   const earlier = record.read();
   const open: OpenMessages = new Map(Object.entries(earlier?.sent ?? {}));
   let incident = earlier?.incident;
@@ -41,14 +48,26 @@ export function createFailureNotice(file: string, { clock, env, log }: Options):
     return recipients.length === 0 ? undefined : createDirectMessages(recipients, open, log);
   }
 
-  async function report(what: string, error: unknown): Promise<boolean> {
+  async function raise(alert: Alert): Promise<boolean> {
     const messages = await connect();
     if (!messages) return true;
     incident ??= randomUUID();
-    const text = `Lightsout on ${hostname()} ${what}. It cannot recover machines until it is running again`;
-    const lines = explain(error).split("\n").filter(Boolean).slice(0, 5);
-    await messages.raise(incident, { text, lines }, AbortSignal.timeout(requestMs));
+    await messages.raise(incident, alert, AbortSignal.timeout(requestMs));
     return record.write({ incident, sent: Object.fromEntries(open) });
+  }
+
+  function report(what: string, error: unknown): Promise<boolean> {
+    const text = `Lightsout on ${hostname()} ${what}. It cannot recover machines until it is running again`;
+    return raise({ text, lines: explain(error).split("\n").filter(Boolean).slice(0, 5) });
+  }
+
+  /** Returns whether Lightsout keeps restarting. */
+  async function reportCrashes(): Promise<boolean> {
+    const [problem] = crashes.problems();
+    if (!problem) return false;
+    const { hands, help, what, why } = renderProblem(problem);
+    await raise({ text: what, lines: [why, hands].filter((line) => line !== undefined), help });
+    return true;
   }
 
   async function resolve(stop: AbortSignal): Promise<void> {
@@ -62,9 +81,11 @@ export function createFailureNotice(file: string, { clock, env, log }: Options):
   return {
     report,
     async starting(start, stop) {
+      // Before the start, because the next crash may come faster than a message.
+      await reportCrashes().catch((error: unknown) => log.note("warn", `cannot report the repeated crashes: ${explain(error)}`));
       for (;;) {
         try {
-          return await start();
+          return await crashes.starting(() => start(crashes), stop);
         } catch (error) {
           const isRunningAlready = error instanceof LightsoutError && error.code === "LO_STORE_OWNED";
           if (isRunningAlready || (await report("cannot start", error))) throw error;
@@ -83,7 +104,10 @@ export function createFailureNotice(file: string, { clock, env, log }: Options):
           runsOn: "all",
           firstAfterMs: stableMs,
           everyMs: stableMs,
-          reconcile: ({ signal }) => resolve(signal),
+          async reconcile({ signal }): Promise<void> {
+            crashes.noteUptime();
+            if (!(await reportCrashes())) await resolve(signal);
+          },
         },
       ),
   };

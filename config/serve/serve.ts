@@ -4,7 +4,7 @@ import { machineTable } from "#adapters/cli/mod.ts";
 import { createPause, explain, LightsoutError, listed, type RuntimeLog, systemClock, type Trust, withinOr } from "#events";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { trustedNow } from "#functions/operator/machine-state.ts";
-import type { Lightsout } from "../wire/compose.ts";
+import type { Crashes, Lightsout } from "../wire/compose.ts";
 import { createFailureNotice } from "./failure-notice.ts";
 import { type Serving, startServing } from "./live-reload.ts";
 import { loadForStart } from "./start.ts";
@@ -22,7 +22,7 @@ export async function serve(options: {
   out: (line: string) => void;
   /** Listen address that overrides the configured one. */
   listen?: string | undefined;
-  /** A person at a terminal sees a failed start, so nobody is notified. */
+  /** A person at a terminal sees a failed start or a crash, so nobody is notified. */
   isInteractive?: boolean;
 }): Promise<void> {
   const { log, out, listen } = options;
@@ -33,9 +33,9 @@ export async function serve(options: {
   }
   const stopping = stopSignal();
   const read: FileVersions = new Map();
-  const start = async (): Promise<Serving> => {
+  const start = async (crashes?: Crashes): Promise<Serving> => {
     const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-    return startServing(first, { log, listen, drills: true, choose });
+    return startServing(first, { log, listen, drills: true, choose, crashes });
   };
   const stop = new AbortController();
   void stopping.then(() => stop.abort());

@@ -12,6 +12,7 @@ import {
   allowForRealTimeouts,
   type Clock,
   type EventStore,
+  type LocalProblem,
   type ReadableStore,
   type RuntimeLog,
   runController,
@@ -84,6 +85,13 @@ export interface SharedResources {
   refused(): RefusedConfig | undefined;
 }
 
+/** What follows from the crashes of the processes before this one. */
+export interface Crashes {
+  problems(): readonly LocalProblem[];
+  /** False while this process may be one of many that each end before they could detect a failure, which takes `detectionMs`. */
+  allowsHeartbeat(detectionMs: number, signal: AbortSignal): Promise<boolean>;
+}
+
 export interface ComposeOptions {
   readonly log: RuntimeLog;
   /** The runtime's clock. Default: the system clock. The lab uses a faster one. */
@@ -98,6 +106,7 @@ export interface ComposeOptions {
   readonly listen?: string | undefined;
   /** Default: a store and listeners of its own. */
   readonly shared?: SharedResources;
+  readonly crashes?: Crashes | undefined;
 }
 
 /** Creates and connects all parts for one configuration. This is the only place that knows every part. */
@@ -107,7 +116,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const parts = await openParts(config, options, stops);
     const interfaces = await openInterfaces(config, parts, stops);
     const addresses = await startListeners(config, { ...parts, ...interfaces }, stops, options.listen);
-    await startWork(config, { ...parts, ...interfaces }, stops);
+    await startWork(config, { ...parts, ...interfaces }, stops, options.crashes);
     const { inventory, ports, store, worker } = parts;
     const machines = async () => (await interfaces.operator.machines({ live: true })).machines;
     return { worker, store, inventory, ports, machines, ...addresses, close: stops.stopAll };
@@ -226,9 +235,10 @@ async function startListeners(
 }
 
 /** Starts the worker, and then everything that gives it events or reports on it. */
-async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops): Promise<void> {
+async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops, crashes?: Crashes): Promise<void> {
   const { chats, cluster, inventory, listeners, log, netboot, operator, ports, powers, refused, sessions, worker } = parts;
   const { runtime } = worker;
+  if (crashes) runtime.localProblems.report("crashes", crashes.problems);
   // A stopping worker may wait minutes for its runs, and still leads meanwhile. So the work of the leader must stop after it.
   const { started: stopAfterWorker, stopAll: stopLeading } = createStops(log);
   started(stopLeading);
@@ -236,7 +246,9 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   started(() => worker.stop());
 
   const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
-  const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
+  const notifier = notifies
+    ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory, crashes })
+    : undefined;
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },

@@ -7,18 +7,23 @@ import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
 import { type Controller, memoize, milliseconds } from "#events";
+import { leastGraceMs } from "#functions/recovery/grace.ts";
 import { formatIsoTimes } from "#plain";
 import { notifyLists } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";
 import type { Config } from "../schema/schema.ts";
 import { ingressName } from "./ingress.ts";
 
+interface Parts extends Pick<NotifierContext, "runtime" | "operator" | "chats"> {
+  readonly inventory: Inventory;
+  readonly everyMs?: number;
+  readonly crashes?: { allowsHeartbeat(detectionMs: number, signal: AbortSignal): Promise<boolean> } | undefined;
+}
+
 /** Creates the notifier. A site without addresses and without a heartbeat does not load this file. */
-export function tellPeople(
-  config: Config,
-  { everyMs, inventory, ...parts }: Pick<NotifierContext, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
-): Controller {
+export function tellPeople(config: Config, { crashes, everyMs, inventory, ...parts }: Parts): Controller {
   const { heartbeat } = config.notify;
+  const detectionMs = Math.max(milliseconds(config.grace), leastGraceMs);
   const context: NotifierContext = {
     runtime: parts.runtime,
     operator: redactedFor("viewer", parts.operator),
@@ -27,6 +32,7 @@ export function tellPeople(
     placeOf: finderOf(inventory),
     ingressOf: ingressName,
     heartbeat: heartbeat && createHeartbeat(heartbeat),
+    allowsHeartbeat: crashes && ((signal) => crashes.allowsHeartbeat(detectionMs, signal)),
   };
   return notifierController(context, everyMs);
 }

@@ -155,6 +155,7 @@ const kinds = {
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
+  "crash-loop": {},
   kubeconfig: { explains: ["cluster"] },
   rbac: { explains: ["cluster", "static-pods-unread"] },
   talosconfig: { explains: ["etcd-unread", "static-pods-unread", "baseline-unread"] },

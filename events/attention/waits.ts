@@ -1,4 +1,5 @@
 import { reviveRequested } from "../catalogue/power.ts";
+import { crashedStep } from "../interruptions.ts";
 import { listed } from "../listed.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
@@ -8,8 +9,8 @@ import { byHand, handsForGuard, releaseHold } from "./advice.ts";
 import { type Command, commandText, lightsout, type Verb } from "./command.ts";
 import { kindOfEntry } from "./entry.ts";
 import type { AttentionEntry } from "./list.ts";
-import { type Problem, problemId } from "./problem.ts";
-import { isDown, isMissed, patienceMs, type SiteRecords } from "./site.ts";
+import { type Problem, problemId, type Severity } from "./problem.ts";
+import { isDown, isMissed, isOff, patienceMs, type SiteRecords } from "./site.ts";
 
 /** What runs wait for. */
 type Cause = Pick<Problem, "kind" | "subject">;
@@ -119,6 +120,7 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
     case "question":
       return [{ ...about, ...also, run, what: reason, commands: [lightsout("approve", run), lightsout("approve", run, "--refuse"), show] }];
     case "parked": {
+      if (root.step === crashedStep) return [{ ...about, ...also, ...afterCrashes(root, about.severity, site) }];
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => lightsout("resume", run, word));
       const what = `${nameOf(root)} is paused until you check the outcome: ${reason}`;
       const hands = `Check whether the step "${root.title ?? root.step}" took effect, then report the result with lightsout resume`;
@@ -156,6 +158,19 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
       // For a freeze or a hold, `ofFreezeAndHolds` lists the runs that wait.
       return [];
   }
+}
+
+/** A run that has powered its machine off cannot power it on again now. That is urgent, even before a reading shows it. */
+function afterCrashes(root: RunSummary, severity: Severity, site: SiteRecords): Omit<Problem, "kind" | "machines"> {
+  const { key, reason, run, switched } = root;
+  const isLeftOff = (switched?.to === "off" || (switched?.to !== "on" && isOff(key, site))) && site.ledger.get(key)?.want !== "off";
+  return {
+    run,
+    severity: isLeftOff ? "urgent" : severity,
+    what: `${nameOf(root)} is paused${isLeftOff ? `, and ${key} is off` : ""}: ${reason}`,
+    hands: "Find the cause of the crashes in Lightsout's log before you retry the run",
+    commands: [lightsout("show", run), lightsout("resume", run, "did-not-happen"), lightsout("cancel", run)],
+  };
 }
 
 /** Whether the component that the guard belongs to has already listed the cause itself. */

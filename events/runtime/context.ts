@@ -105,25 +105,31 @@ export const portsOf = ({ ports }: Pick<RuntimeContext, "ports">, { uses }: Func
 /** The machine that a run may act on: its key, if its function has acts. */
 export const machineOf = (spec: FunctionSpec, key: string): string | undefined => (spec.acts.length > 0 ? key : undefined);
 
-/** Limits how many runs work at the same time. A waiting run takes no slot, and operators' runs need none. */
+/** Limits how many runs of one pool work at the same time. A waiting run takes no slot, and operators' runs need none. */
 export interface Slots {
-  with<Result>(lane: Lane, work: () => Promise<Result>): Promise<Result>;
+  /** @param pool default: that of the built-in functions */
+  with<Result>(lane: Lane, work: () => Promise<Result>, pool?: string): Promise<Result>;
+  /** Whether `with` would have to wait. */
+  isFull(lane: Lane, pool?: string): boolean;
 }
 
+/** Creates `count` slots for each pool. */
 export function createSlots(count: number): Slots {
-  let free = count;
-  const queue: (() => void)[] = [];
+  const pools = new Map<string | undefined, { free: number; readonly queue: (() => void)[] }>();
   return {
-    async with(lane, work) {
+    isFull: (lane, name) => lane !== "op" && pools.get(name)?.free === 0,
+    async with(lane, work, name) {
       if (lane === "op") return work();
-      if (free > 0) free -= 1;
-      else await new Promise<void>((resolve) => queue.push(resolve));
+      const pool = pools.get(name) ?? { free: count, queue: [] };
+      pools.set(name, pool);
+      if (pool.free > 0) pool.free -= 1;
+      else await new Promise<void>((resolve) => pool.queue.push(resolve));
       try {
         return await work();
       } finally {
-        const next = queue.shift();
+        const next = pool.queue.shift();
         if (next) next();
-        else free += 1;
+        else pool.free += 1;
       }
     },
   };

@@ -97,7 +97,7 @@ export const entry = component<Titled<Entry>>()(
       }),
       entryOf("interrupted", { cause: z.enum(["revision", "restored"]), reason, position: position.exactOptional() }),
       entryOf("restarted", { revision, position }),
-      entryOf("fenced", { victim: z.string() }),
+      entryOf("fenced", { victim: z.string(), crashes: z.int().exactOptional() }),
       entryOf("released", {}),
       entryOf("inherited", { from: z.string(), obligations: z.array(obligation), before: z.array(z.string()).exactOptional() }),
       entryOf("done", {

@@ -45,6 +45,17 @@ export const instanceHelp = {
       "After an I/O error, Lightsout notifies you and exits with code 1. Check the disk and the kernel log.",
     ],
   },
+  "crash-loop": {
+    meaning:
+      "Lightsout crashed or was killed three times in a row. After each start, it detects no failure until the grace period is over.",
+    causes: "Too little memory, a failing liveness probe, or a bug.",
+    steps: [
+      step("Read why the process ended", "journalctl --unit lightsout"),
+      step("Look for a run that was paused after the crashes", "lightsout runs --status parked"),
+      step("Save a bundle for a bug report", "lightsout support"),
+    ],
+    notes: ["The entry ends after 10 minutes of uptime, or a clean restart."],
+  },
   "unreadable-event": {
     meaning: "The store holds an event that cannot be read. The audit log and the feed omit its data, and backups keep it whole.",
     causes: "An earlier release accepted data that is nested too deeply, or the record is damaged.",

@@ -10,6 +10,9 @@ export const runHelp = {
   parked: {
     meaning: "A run is paused because the outcome of an action is unknown. Nothing automatic starts on the machine until you decide.",
     causes: "The BMC stopped responding, the action had no effect twice, or Lightsout was restored or upgraded during the run.",
+    notes: [
+      "A run is also paused if Lightsout crashed three times in a row while it was executing. Fix the cause in the log, then retry it.",
+    ],
     steps: [
       step("See which step is affected, then check the machine or its BMC yourself", "lightsout show <run>"),
       step("If the action took effect, continue", "lightsout resume <run> happened"),

@@ -8,8 +8,10 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
 import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
+import { isWaitingInStep, noteExecuting } from "./crashes.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
+import { withSlot } from "./slots.ts";
 import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
@@ -114,7 +116,7 @@ function resultOf(outcome: Outcome): ActOutcome {
 }
 
 async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
-  const { clock, slots } = context.runtime;
+  const { clock } = context.runtime;
   const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
   if (!before) return "unobservable";
@@ -134,7 +136,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   const judged = clock.mono();
   // Waits for a slot before the intent is written: a request must be sent within seconds of its intent, and a mass outage fills the slots.
   const slot = Promise.withResolvers<void>();
-  const sending = slots.with(context.spec.on.lane, async () => {
+  const sending = withSlot(context, async () => {
     slot.resolve();
     context.control.boundary();
     const now = clock.mono() - judged < judgedForMs ? { before, verdicts } : await judgeAgain(context, step, act, times);
@@ -219,7 +221,8 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   const since = clock.now();
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
-    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe).catch(unobserved);
+    const isPartOfWait = isWaitingInStep(context.journal.entries);
+    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe, { isPartOfWait }).catch(unobserved);
     if (seen.is !== "cannot-tell") return seen;
     context.control.boundary();
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
@@ -235,6 +238,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
       );
     const pause = pauseOf(context, since, times.everyMs);
     context.show({ status: "waiting", reason: `${act.verb}: outcome not known yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
+    await noteExecuting(context, false);
     await context.control.wait(pause);
     context.control.boundary();
   }

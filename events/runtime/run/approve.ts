@@ -185,7 +185,7 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   for (;;) {
     const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (mine) return decisionIn(mine.event, asked);
-    const looked = needless && (await probeOnce(context, needless, needlessMs));
+    const looked = needless && (await probeOnce(context, needless, needlessMs, { isPartOfWait: true }));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };

@@ -4,7 +4,7 @@ import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, isRejection, RefusedError } from "../../errors.ts";
 import { cut } from "../../harmless.ts";
 import { isRecovery } from "../../incidents.ts";
-import { replayable } from "../../interruptions.ts";
+import { crashedStep, replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
@@ -18,10 +18,11 @@ import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
 import { untilUnblocked } from "./blocked.ts";
 import { claimMachine } from "./claim.ts";
+import { countedCrashes, isWaitingInStep, maxCrashes, noteExecuting } from "./crashes.ts";
 import { withDiagnosis } from "./diagnosis.ts";
 import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
-import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
+import { goOn, interruptIfNeeded, parkAfterCrashes, settleIntents } from "./interrupt.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { persist } from "./waits.ts";
@@ -75,6 +76,8 @@ async function work(context: RunContext): Promise<End> {
   try {
     const isInterrupted = await interruptIfNeeded(context);
     if (isParked(journal.entries) && !control.ended) return { kind: "parked" };
+    const afterCrashes = await endAfterCrashes(context);
+    if (afterCrashes) return afterCrashes;
     if (isInterrupted) {
       await settleIntents(context);
       // A run that has done nothing may be waiting for its machine, and need not have it to begin anew.
@@ -87,6 +90,17 @@ async function work(context: RunContext): Promise<End> {
   }
 }
 
+/** Parks or ends a run that may be what makes Lightsout crash, without calling its function. */
+async function endAfterCrashes(context: RunContext): Promise<End | undefined> {
+  const { control, journal } = context;
+  if ((countedCrashes(journal.entries) ?? 0) >= maxCrashes)
+    return control.ended?.kind === "finish" ? control.ended : parkAfterCrashes(context);
+  const last = journal.entries.findLast((entry) => entry.is === "parked" || entry.is === "word");
+  if (last?.step !== crashedStep) return undefined;
+  if (last.is === "parked") return control.ended;
+  return last.word === "abandon" ? { kind: "finish", status: "cancelled", reason: `abandoned by ${last.who}` } : undefined;
+}
+
 /** The steps of a run, and the end that they come to. */
 type Steps = (context: RunContext, step: Step) => Promise<End>;
 
@@ -97,6 +111,7 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
       await untilUnblocked(context);
       await claimMachine(context);
     }
+    await noteExecuting(context, !isWaitingInStep(context.journal.entries));
     for (;;) {
       const end = await runFromTop(context, steps);
       if (end.kind !== "replay") return end;

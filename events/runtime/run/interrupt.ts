@@ -1,5 +1,6 @@
 import { explain } from "../../errors.ts";
 import {
+  crashedStep,
   interruptionOf,
   isCommitted,
   type PastAct,
@@ -23,6 +24,8 @@ import type { Interrupted } from "../interruption.ts";
 import { switchesOff, switchesOn } from "../permit.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
 import { denialText, isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
+import { maxCrashes } from "./crashes.ts";
+import { withSlot } from "./slots.ts";
 import { persist, withinTime } from "./waits.ts";
 
 /** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
@@ -95,7 +98,7 @@ export async function settleIntents(context: RunContext): Promise<void> {
 const isPast = (entries: readonly Entry[], act: PastAct): boolean => !replayable(entries).some(({ id }) => id === act.id);
 
 async function observe(context: RunContext, act: PastAct): Promise<Observation> {
-  const { journal, runtime, spec } = context;
+  const { journal, runtime } = context;
   if (!isWhole(context)) return { is: "cannot-tell", seen: "the machine's current state may be the result of later actions" };
   const own = sinceBeginning(journal.entries);
   const before = own.slice(
@@ -104,7 +107,7 @@ async function observe(context: RunContext, act: PastAct): Promise<Observation> 
   );
   const look = () => withinTime(context, lookMs, (signal) => runtime.makeSafe.observe(act, before, signal));
   for (let count = 1; ; count += 1) {
-    const seen = await runtime.slots.with(spec.on.lane, look).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
+    const seen = await withSlot(context, look).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
     if (seen.is !== "cannot-tell" || count === looks) return seen;
     await sleepUninterrupted(context, lookAgainMs);
   }
@@ -117,7 +120,7 @@ async function applyWordOnAct(context: RunContext): Promise<void> {
   if (word?.is !== "word") return;
   const { step, who } = word;
   if (word.word === "abandon") return context.control.end({ kind: "finish", status: "cancelled", reason: `abandoned by ${who}` });
-  if (step === restOfWork) return;
+  if (step === restOfWork || step === crashedStep) return;
   const attempt = own.filter((entry) => entry.is === "intent").findLast((intent) => intent.step === step)?.attempt ?? 0;
   const is = word.word === "happened" ? "done" : "not-done";
   await outcome(context, { step, attempt }, { is, seen: `${who} says: ${word.word}` }, is === "done");
@@ -165,8 +168,7 @@ function parkWithCommands(context: RunContext, why: string | undefined): Promise
   const { journal, name } = context;
   const verbs = [...new Set(pastActs(journal.entries).map(({ verb }) => verb))];
   const resume = `lightsout resume ${name.run}`;
-  const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
-  const undo = [`lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`, ...switchOnCommands(context)];
+  const undo = abandonCommands(context);
   const reason = [
     `the run cannot continue because ${interruptionOf(journal.entries)?.reason}`,
     ...(verbs.length > 0 ? [`Actions ${isWhole(context) ? "so far" : "before the backup"}: ${verbs.join(", ")}`] : []),
@@ -177,6 +179,27 @@ function parkWithCommands(context: RunContext, why: string | undefined): Promise
     `To abandon the run: ${undo.join(", then ")}`,
   ].join(". ");
   return park(context, restOfWork, reason, undo);
+}
+
+/** Parks a run that may be what makes Lightsout crash. */
+export function parkAfterCrashes(context: RunContext): Promise<never> {
+  const { journal, name, spec } = context;
+  const last = journal.entries.findLast((entry) => "step" in entry && entry.step !== crashedStep);
+  const where = last && "step" in last ? `Its last recorded step is "${stepTitle(spec, last.step)}"` : "It has recorded no step";
+  const undo = abandonCommands(context);
+  const reason = [
+    `Lightsout crashed ${maxCrashes} times in a row while the run was executing`,
+    where,
+    `To retry the run: lightsout resume ${name.run} did-not-happen`,
+    `To abandon the run: ${undo.join(", then ")}`,
+  ].join(". ");
+  return park(context, crashedStep, reason, undo);
+}
+
+function abandonCommands(context: RunContext): string[] {
+  const { journal, name } = context;
+  const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
+  return [`lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`, ...switchOnCommands(context)];
 }
 
 /** The command that brings the machine back, if the run may have left it off. */

@@ -5,6 +5,7 @@ import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
 import { latest, outcome, sleepUninterrupted } from "./act-journal.ts";
 import type { Performed } from "./perform.ts";
+import { withSlot } from "./slots.ts";
 import { isOutage, withinTime } from "./waits.ts";
 
 // Waits for the effect of an act that was sent, or may have been.
@@ -70,11 +71,11 @@ export async function settleOpenIntent(context: RunContext, step: string, act: A
  * Observes the machine until the act is done or the settle time is over, counted from before the intent. Then the last observation decides.
  */
 export async function settle(context: RunContext, act: Act, times: Times, startedMono: number, sent?: Performed): Promise<Observation> {
-  const { clock, slots } = context.runtime;
+  const { clock } = context.runtime;
   const landed = sent?.isAnswered ? clock.mono() + milliseconds(act.latency ?? "5s") : startedMono + times.inFlightMs;
   const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; device response: ${sent.seen}`);
   for (let count = 1; ; count += 1) {
-    const seen: Looked = await slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
+    const seen: Looked = await withSlot(context, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
     if (seen.is === "done") return seen;
     const left = startedMono + times.settleMs - clock.mono();
     const waitsForApi = seen.busy && left > -busyForMs;

@@ -234,7 +234,7 @@ async function withAttempts<Result>(
   for (;;) {
     control.boundary();
     try {
-      return await inSlot(context, timeoutMs, tryOnce, marks ? () => confirmOwnership(context) : undefined);
+      return await inSlot(context, timeoutMs, tryOnce, { first: marks ? () => confirmOwnership(context) : undefined });
     } catch (error) {
       control.boundary();
       if (halt?.aborted) throw error;

@@ -5,6 +5,7 @@ import { sharedTimeout } from "../../timeouts.ts";
 import { elapsedBetween, elapsedSince, jumpSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
+import { withSlot } from "./slots.ts";
 
 /** Clocks of two workers may be this far apart. */
 const clocksApartMs = 60_000;
@@ -110,9 +111,10 @@ export async function probeOnce<Result>(
   context: RunContext,
   probe: (signal: AbortSignal) => Promise<Result>,
   timeoutMs: number,
+  how?: SlotUse,
 ): Promise<{ readonly found: Result } | { readonly error: unknown }> {
   try {
-    return { found: await inSlot(context, timeoutMs, probe) };
+    return { found: await inSlot(context, timeoutMs, probe, how) };
   } catch (error) {
     if (error instanceof RunEnd || error instanceof RunLostError) throw error;
     return { error };
@@ -163,24 +165,28 @@ export async function unlessEnded<Result>(context: RunContext, work: (leftBehind
   }
 }
 
-/**
- * Waits for a slot and does work that changes no machine, within `ms` and `unlessEnded`.
- *
- * @param first is done in the slot, before the time counts
- */
+interface SlotUse {
+  /** Is done in the slot, before the time counts. */
+  readonly first?: (() => Promise<void>) | undefined;
+  /** See `withSlot`. */
+  readonly isPartOfWait?: boolean;
+}
+
+/** Waits for a slot and does work that changes no machine, within `ms` and `unlessEnded`. */
 export function inSlot<Result>(
   context: RunContext,
   ms: number,
   work: (signal: AbortSignal) => Promise<Result> | Result,
-  first?: () => Promise<void>,
+  { first, isPartOfWait }: SlotUse = {},
 ): Promise<Result> {
-  return unlessEnded(context, (leftBehind) =>
-    context.runtime.slots.with(context.spec.on.lane, async () => {
+  return unlessEnded(context, (leftBehind) => {
+    const inTime = async (): Promise<Result> => {
       if (first) await first();
       leftBehind.throwIfAborted();
       return withinTime(context, ms, work, leftBehind);
-    }),
-  );
+    };
+    return withSlot(context, inTime, isPartOfWait);
+  });
 }
 
 /**

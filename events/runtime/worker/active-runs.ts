@@ -7,6 +7,7 @@ import { withTitle } from "../../step-titles.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
+import { forgetExecuting } from "../run/crashes.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import { createIndexWriter, type IndexWriter } from "./run-index.ts";
@@ -86,6 +87,7 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
           return "let-go";
         },
       );
+      await forgetExecuting(one.context);
       await one.flushed();
       one.executing = undefined;
       if (left === "let-go") orphans.request();

@@ -6,6 +6,7 @@ import { eventInSummary } from "../../runs.ts";
 import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
 import type { FunctionSpec } from "../function.ts";
 import { eventFor } from "../provenance.ts";
+import { poolOf } from "../run/slots.ts";
 import { triggers } from "./admission.ts";
 import type { WorkerParts } from "./takeover.ts";
 
@@ -80,7 +81,10 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
     return runs.begin({ ...name, status: "queued", reason: "accepted", nextWake: at, startedAt: at, updatedAt: at, obligations: [] });
   };
   // Operators' events are processed one by one, so the next event must not wait until this run has ended.
-  const listedLater = spec.acts.length === 0 && spec.on.lane !== "op";
+  // Nor must the events of recoveries wait behind a site's runs that are themselves waiting for a slot.
+  const pool = poolOf({ event, runtime, spec });
+  const mustWait = pool !== undefined && runtime.slots.isFull(spec.on.lane, pool);
+  const listedLater = spec.acts.length === 0 && spec.on.lane !== "op" && !mustWait;
   const revision = listedLater ? 0 : await list();
   const journal = createJournal({ store, clock, worker, run, subject, entries: [], last: 0, signal: halted });
   const of = { function: spec.id, revision: spec.revision ?? 0 };

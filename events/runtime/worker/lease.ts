@@ -8,6 +8,8 @@ import type { RuntimeLog } from "../context.ts";
 export interface WorkerLease {
   /** The worker's current id, which it writes into journals; empty before `begin`. */
   worker(): string;
+  /** Whether this worker has or had the id. */
+  isOwn(worker: string): boolean;
   /**
    * Takes the first lease. Rejects when the store does not answer.
    *
@@ -31,6 +33,7 @@ export function createWorkerLease(options: {
   const { store, clock, times, log, machines } = options;
   const over = new AbortController();
   let lease: Lease | undefined;
+  const ids = new Set<string>();
   let renewed: Promise<void> = Promise.resolve();
 
   const take = async (onLost: () => void) => {
@@ -39,6 +42,7 @@ export function createWorkerLease(options: {
       renewed = renew(onLost);
     };
     lease = await holdLease(store, clock, times, lost, machines);
+    ids.add(lease.worker);
   };
   const renew = async (onLost: () => void): Promise<void> => {
     while (!over.signal.aborted) {
@@ -52,6 +56,7 @@ export function createWorkerLease(options: {
   };
   return {
     worker: () => lease?.worker ?? "",
+    isOwn: (worker) => ids.has(worker),
     begin: take,
     held: () => renewed,
     async end() {

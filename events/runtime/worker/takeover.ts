@@ -9,6 +9,7 @@ import { createLeaseWatch, type LeaseTimes } from "../../leases.ts";
 import type { Runs } from "../../runs.ts";
 import { isEventOf } from "../../shadowing.ts";
 import type { RuntimeContext } from "../context.ts";
+import { crashesAtTakeover } from "../run/crashes.ts";
 import type { ActiveRuns } from "./active-runs.ts";
 import type { Admission } from "./admission.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
@@ -28,6 +29,8 @@ export interface WorkerParts {
   readonly orphans: OrphanScan;
   /** Resolves as soon as this worker holds a lease. */
   readonly leased: () => Promise<void>;
+  /** Whether this worker has or had the id. It gets a new one when it loses its lease. */
+  readonly isOwn: (worker: string) => boolean;
   /** Aborts when the worker must take no more runs. */
   readonly halted: AbortSignal;
 }
@@ -80,7 +83,10 @@ async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => vo
     if (found && found.status !== "finished") await takeOver(parts, run, found.subject, orphaned);
   }
   if (!orphans.isDue(living)) return living;
-  for (const { run, subject } of await runs.open()) {
+  // Runs are taken one by one, and a recovery must not wait for thousands of a site's own.
+  const added = new Set(runtime.specs.flatMap(({ id, own }) => (own === "added" ? id : [])));
+  const open = (await runs.open()).toSorted((one, other) => Number(added.has(one.function)) - Number(added.has(other.function)));
+  for (const { run, subject } of open) {
     if (!active.has(run) && !halted.aborted) await takeOver(parts, run, subject, orphaned);
     progress();
   }
@@ -103,7 +109,7 @@ export async function takeReleased(parts: WorkerParts, { event }: StoredEvent): 
 
 /** Takes the run over if its journal says that it has no living owner. The index is not enough, because it may lag behind the journal. */
 async function takeOver(
-  { runtime, runs, active, signals, halted }: WorkerParts,
+  { runtime, runs, active, signals, halted, isOwn }: WorkerParts,
   run: string,
   subject: string,
   orphaned: (owner: string) => Promise<boolean>,
@@ -130,7 +136,10 @@ async function takeOver(
     });
   }
   await active.take(spec, { run, subject, entries, last }, async (one) => {
-    if (!isFinished(entries)) await one.context.journal.append({ is: "fenced", victim });
+    if (!isFinished(entries)) {
+      const crashes = await crashesAtTakeover(one.context, isOwn(victim));
+      await one.context.journal.append({ is: "fenced", victim, ...(crashes !== undefined && { crashes }) });
+    }
     await signals.catchUp(one);
   });
   await forgetStranded(runtime, run);

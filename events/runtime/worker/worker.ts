@@ -55,7 +55,7 @@ export interface WorkerOptions {
   readonly explainOutage?: RuntimeContext["explainOutage"];
   readonly notify?: RuntimeContext["notify"];
   readonly log?: RuntimeLog;
-  /** How many runs may work at the same time; default 32. Operators' runs do not count. */
+  /** How many runs may work at the same time; default 32. Each of a site's functions has as many. Operators' runs do not count. */
   readonly slots?: number;
   readonly approvers?: string;
   /** Which kinds of plans need a second person's approval; default none. */
@@ -166,7 +166,17 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const signals = createRunSignals(runtime, active, orphans);
   const halted = new AbortController();
   const admission = createAdmission(runtime, options.machines?.count ?? 0);
-  const parts: WorkerParts = { runtime, runs, active, admission, signals, orphans, leased: lease.held, halted: halted.signal };
+  const parts: WorkerParts = {
+    runtime,
+    runs,
+    active,
+    admission,
+    signals,
+    orphans,
+    leased: lease.held,
+    isOwn: lease.isOwn,
+    halted: halted.signal,
+  };
   let stops: Stop[] = [];
   let stopSignals: Stop | undefined;
 
