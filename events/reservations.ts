@@ -9,7 +9,14 @@ export interface Reservations {
    * Reserves one use of `budget` for `run` if `allow` accepts the uses so far, in one compare-and-set. A run that already has a use keeps
    * it. Returns false if `allow` refused.
    */
-  reserve(budget: string, run: string, now: number, allow: (used: readonly Use[]) => boolean, machine?: string): Promise<boolean>;
+  reserve(
+    budget: string,
+    run: string,
+    now: number,
+    allow: (used: readonly Use[]) => boolean,
+    machine?: string,
+    isBySite?: boolean,
+  ): Promise<boolean>;
   uses(budget: string): Promise<readonly Use[]>;
   /** Removes a run's use, because the run never acted. */
   giveBack(budget: string, run: string): Promise<void>;
@@ -19,6 +26,8 @@ export interface Use {
   readonly run: string;
   /** The machine that the run works on, if it was given. */
   readonly machine?: string;
+  /** One of the site's own functions caused the run. Absent up to 0.5.0. */
+  readonly isBySite?: true;
   /** Wall clock milliseconds. */
   readonly at: number;
 }
@@ -38,13 +47,14 @@ export function createReservations(store: EventStore, keepMs: number): Reservati
   const uses = async (budget: string) => (await records.get(encodeToken(budget)))?.value.uses ?? [];
   return {
     uses,
-    async reserve(budget, run, now, allow, machine) {
+    async reserve(budget, run, now, allow, machine, isBySite) {
+      const use: Use = { run, ...(machine !== undefined && { machine }), ...(isBySite && { isBySite }), at: now };
       let reserved = false;
       await records.change(encodeToken(budget), (before) => {
         const recent = (before?.uses ?? []).filter((use) => use.at > now - keepMs);
         const had = recent.some((use) => use.run === run);
         reserved = had || allow(recent);
-        return had || !reserved ? undefined : { uses: [...recent, { run, ...(machine !== undefined && { machine }), at: now }] };
+        return had || !reserved ? undefined : { uses: [...recent, use] };
       });
       return reserved;
     },

@@ -139,6 +139,11 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly recovery?: boolean;
   /** The marks (such as a cordon) that the function leaves on the machine on purpose when it succeeds. */
   readonly keeps?: readonly Obligation["kind"][];
+  /**
+   * Skips an event while this function has an unfinished run for the same key, or for the same schedule. The skipped run ends as `needless`
+   * and names that run. Default false: every event is handled.
+   */
+  readonly skipIfRunning?: boolean;
   /** Cancels a run when this event arrives with the same key. */
   readonly cancelOn?: EventDefinition;
   /**
@@ -183,7 +188,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
   handler: (context: { event: CloudEvent<Data>; step: FunctionStep; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
-  const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0 } = options;
+  const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0, skipIfRunning = false } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {
     throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a non-negative integer`, {
       hint: "Set revision: 1, and increase it whenever the function's steps change",
@@ -192,6 +197,11 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
   if (apiVersion !== undefined && apiVersion !== 1 && apiVersion !== 2) {
     throw new LightsoutError("LO_FUNCTION", `the apiVersion of ${options.id} is ${JSON.stringify(apiVersion)}, not 1 or 2`, {
       hint: "Set apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
+    });
+  }
+  if (typeof skipIfRunning !== "boolean") {
+    throw new LightsoutError("LO_FUNCTION", `skipIfRunning of ${options.id} is ${JSON.stringify(skipIfRunning)}, not true or false`, {
+      hint: "Set skipIfRunning: true, or remove the option",
     });
   }
   const titles = new Map(Object.entries(options.titles ?? {}).map(([step, title]) => [step, { title: String(title) }]));
@@ -208,6 +218,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
     aim: options.aim,
     recovery,
     keeps,
+    ...(skipIfRunning && { skipIfRunning }),
     cancelOn: options.cancelOn,
     overtakenBy: options.overtakenBy,
     question: options.question,

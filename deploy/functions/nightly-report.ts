@@ -7,6 +7,7 @@ export default defineFunction(
     apiVersion: 2,
     on: defineSchedule("nightly-report", "0 3 * * *"),
     uses: ["cluster"],
+    skipIfRunning: true,
   },
   async ({ step, ports }) => {
     const cordoned = await step.read("list cordoned Nodes", async (signal) => {

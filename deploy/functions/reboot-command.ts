@@ -8,7 +8,7 @@ const reboot = defineCommand("reboot", {
 });
 
 export default defineFunction(
-  { id: "reboot-command", apiVersion: 2, on: reboot },
+  { id: "reboot-command", apiVersion: 2, on: reboot, skipIfRunning: true },
   async ({ event, step }) => {
     const { machine, reason } = event.data;
     await step.restart("reboot", machine, { how: "reboot", reason });

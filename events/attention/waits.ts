@@ -55,7 +55,7 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const fleetGuards = ["freeze", "pause", "storm", "gpu-storm", "sick-storm", "budget", "burst", "quorum", "watts"];
+const fleetGuards = ["freeze", "pause", "storm", "gpu-storm", "sick-storm", "budget", "burst", "turns", "quorum", "watts"];
 
 /** What a run waits for. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): Cause | undefined {
@@ -87,6 +87,7 @@ const verbOf: ReadonlyMap<string, Verb> = new Map<BuiltinType, Verb>([
   ["gpu-repair-due", "gpus repair"],
   ["gpu-repair-requested", "gpus repair"],
   ["power-off-requested", "power off"],
+  ["battery-off-requested", "power off"],
   ["sleep-requested", "sleep"],
   ["drill-requested", "drill"],
   ["upgrade-requested", "upgrade"],

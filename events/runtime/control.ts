@@ -22,6 +22,8 @@ export type End =
       readonly urgent?: true;
       /** The function threw an error that only a bug causes, such as a `TypeError`. */
       readonly isBug?: true;
+      /** The function was not called, because it skips events while it has an open run. */
+      readonly isSkipped?: true;
     }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }

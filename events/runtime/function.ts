@@ -70,6 +70,8 @@ export interface FunctionSpec {
   /** Marks that a successful run leaves on the machine on purpose, for the next run. */
   readonly keeps: readonly Obligation["kind"][];
   readonly cancelOn: EventDefinition | undefined;
+  /** An event is skipped while the function has an open run for the same key. */
+  readonly skipIfRunning?: boolean | undefined;
   /** When this event arrives for the run's machine, questions that the run asked earlier need no answer any more. */
   readonly overtakenBy?: EventDefinition | undefined;
   /** The first sentence of a guard's question, while the run has not yet taken the machine down. It says what the whole run does. */
@@ -145,6 +147,8 @@ export interface Guard {
   readonly withdrawsQuestions?: boolean;
   /** Why the machine's present boot may take longer than usual. Meanwhile `step.until` does not time out in a run that has acted on it. */
   delaysBoot?(machine: string): Promise<string | undefined>;
+  /** Whether the machine has booted in the last `ms`, whoever caused that, and whether it is back. `undefined` if nothing shows a boot. */
+  restartedWithin?(machine: string, ms: number, signal: AbortSignal): Promise<{ readonly isBack: boolean } | undefined>;
   /** Judges an act. After `wait`, the guard is asked again within two minutes. */
   check(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
 }

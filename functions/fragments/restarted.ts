@@ -1,12 +1,9 @@
-import { DeviceError } from "#events";
+import { DeviceError, restartedBy, restartedOtherwise } from "#events";
 import type { Ports } from "../define.ts";
 import { askOs, askPower, askUptimeMs, type BootSeen, type ByPower, type Witnesses } from "../probes/start.ts";
 import { givesSign } from "./alive.ts";
 
 type RestartPorts = Witnesses & Pick<Ports, "history">;
-
-const restartedBy = (run: string, machine: string): string => `no restart was needed, because run ${run} has already restarted ${machine}`;
-const restartedOtherwise = (machine: string): string => `no restart was needed, because ${machine} has already restarted outside Lightsout`;
 
 /** Says who has restarted a machine since the order was given; `undefined` if nobody has. */
 export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;

@@ -1,19 +1,20 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
+import { type ActIntent, batteryBackRequested, batteryOffRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
 import { changesFirmware } from "../firmware/rules/journal.ts";
 import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
-import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
+import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { traitsOf } from "../rules/traits.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
 import { dueSince } from "../ups/rules/battery.ts";
 import { supplyOf } from "../ups/rules/ups-status.ts";
 
+const isShutdown = ({ function: { on } }: ActIntent): boolean => on === batteryOffRequested;
 const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBackRequested;
 /**
  * Whether the act cuts the outlets of a machine that is already shut down. It is allowed even if mains is back, because without a BMC the
  * machine starts only when its outlets go off and on.
  */
-const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && intent.observed.isDown === true;
+const endsShutdown = (intent: ActIntent): boolean => isShutdown(intent) && intent.observed.isDown === true;
 
 /**
  * Only with `ups`. While a machine's UPS is on battery, blocks firmware changes, and also power-ons and power cycles unless an operator
@@ -43,10 +44,10 @@ export function batteryGuard(
     return spec.recovery || obeysQuietHours(traitsOf(spec), intent.event) ? wait(text) : held(intent, text);
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
-    if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);
+    if (!isShutdown(intent) && !isReturn(intent)) return ofOthers(intent);
     if (endsShutdown(intent)) return allow("it is already shut down");
     const [feeds, entry] = await Promise.all([upsSeen(feeding(intent.machine), store), ledger.of(intent.machine)]);
-    if (isShedding(intent)) {
+    if (isShutdown(intent)) {
       const isDue = dueSince(inventory.machine(intent.machine), feeds, entry, clock.now()) !== undefined;
       return isDue ? allow("its shutdown stage has been reached") : refuse("it no longer needs to shut down to save battery");
     }
@@ -59,9 +60,9 @@ export function batteryGuard(
     atGate: byStore,
     async check(intent) {
       // Nothing will be sent, and the run must still record why the machine is off.
-      if (isShedding(intent) && intent.observed.is === "done") return allow("it is already off");
+      if (isShutdown(intent) && intent.observed.is === "done") return allow("it is already off");
       const stored = await byStore(intent);
-      if (stored.says !== "allow" || endsShutdown(intent) || !(isShedding(intent) || isReturn(intent))) return stored;
+      if (stored.says !== "allow" || endsShutdown(intent) || !(isShutdown(intent) || isReturn(intent))) return stored;
       // After a restart, the store may say what was true hours ago.
       const hasMains = (await Promise.all(feeding(intent.machine).map(({ now }) => now()))).includes("mains");
       return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "utility power is back" : "its UPS does not report utility power");
@@ -77,7 +78,7 @@ export function obeyingBattery(guard: Guard): Guard {
   const adapt =
     (judge: Guard["check"]): Guard["check"] =>
     async (intent) => {
-      if (!isShedding(intent) && !isReturn(intent)) return judge(intent);
+      if (isEmitted(intent) || (!isShedding(intent) && !isReturn(intent))) return judge(intent);
       if (isShedding(intent) && !judgeShedding.includes(guard.name)) return allow("skipped for a shutdown on battery");
       const answer = await judge(intent);
       if (answer.says === "ask") return allow(`${answer.reason}; allowed by the ups configuration`);

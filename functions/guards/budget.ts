@@ -1,4 +1,15 @@
-import { type ActIntent, builtinTypeOf, cutsPower, type FunctionSpec, type Guard, lastAct, orderInstead, type Reservations } from "#events";
+import {
+  type ActIntent,
+  builtinTypeOf,
+  cutsPower,
+  type FunctionSpec,
+  type Guard,
+  lastAct,
+  orderInstead,
+  type Reservations,
+  type Use,
+} from "#events";
+import { createIsBySite } from "../rules/acts.ts";
 import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
 import { type Answer, allow, held, wait } from "../rules/verdict.ts";
 
@@ -13,18 +24,22 @@ const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>
 const onlyChecks = ({ function: { limit, own }, restarts = 0, verb }: ActIntent): boolean =>
   (verb === "cordon" && limit !== undefined && !own) || (restarts > 0 && own === "added" && !isRestart(verb));
 
+const freeAgainOf = ({ counted, rates }: Budget, used: readonly Use[], now: number) => freeAgain(rates, counted?.(used) ?? used, now);
+
 /** A function with a limit waits for it. Any other request is refused, because it would be out of date hours later. */
 const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function.limit ? wait(reason) : held(intent, reason));
 
 /**
  * Limits restarts that no operator requested: recoveries, repairs, and restarts by programs and your own functions. When a budget is used
  * up, a recovery or repair waits before its first action, and a request is refused. Both show the command that overrides the limit. A run
- * reserves its share of the budget before it powers the machine off, and keeps it.
+ * reserves its share of the budget before it powers the machine off, and keeps it. Your functions have their own budget for the fleet,
+ * and never use up a machine's last recovery.
  */
 export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): Guard {
   const { reservations, now, specs = [] } = options;
   const limited = specs.filter(({ limit, own }) => limit && own);
-  const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, limited);
+  const isBySite = createIsBySite(specs);
+  const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, limited, isBySite(intent));
   const usesBudget = (intent: ActIntent): boolean => budgetsFor(intent).length > 0;
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!usesBudget(intent)) return allow("it uses no budget");
@@ -35,9 +50,9 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     const all = budgetsFor(intent);
     const used = await Promise.all(all.map(({ key }) => reservations.uses(key)));
     if (used.every((uses) => uses.length === 0)) return undefined;
-    const found = all.flatMap(({ rates, whose }, index) => {
-      const free = freeAgain(rates, used[index]?.filter((use) => use.run !== useOf(intent)) ?? [], now());
-      return free ? [{ free, whose }] : [];
+    const found = all.flatMap((budget, index) => {
+      const free = freeAgainOf(budget, used[index]?.filter((use) => use.run !== useOf(intent)) ?? [], now());
+      return free ? [{ free, whose: budget.whose }] : [];
     });
     const [last] = found.toSorted((a, b) => b.free.at - a.free.at);
     if (!last) return undefined;
@@ -71,8 +86,10 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
       if (!usesBudget(intent) || onlyChecks(intent)) return preview(intent);
       const use = useOf(intent);
       const reserved: string[] = [];
-      for (const { key, rates, whose } of budgetsFor(intent)) {
-        if (await reservations.reserve(key, use, now(), (used) => freeAgain(rates, used, now()) === undefined)) reserved.push(key);
+      for (const budget of budgetsFor(intent)) {
+        const { key, whose } = budget;
+        const hasRoom = (used: readonly Use[]) => freeAgainOf(budget, used, now()) === undefined;
+        if (await reservations.reserve(key, use, now(), hasRoom, undefined, budget.isBySite)) reserved.push(key);
         else {
           for (const earlier of reserved) await reservations.giveBack(earlier, use);
           return (await spent(intent)) ?? wait(`${whose} was used up a moment ago`);

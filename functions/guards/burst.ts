@@ -11,11 +11,10 @@ import {
   type Reservations,
   type Runs,
   readJournal,
-  recoveryRequested,
   switchesOn,
   type Use,
 } from "#events";
-import { incidentOf, mayStopWork } from "../rules/acts.ts";
+import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../rules/acts.ts";
 import { cephBlocklistStep, powerOnQuestion } from "../rules/journals.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 
@@ -107,7 +106,7 @@ export function burstGuard(options: {
   };
 
   const begins = (intent: ActIntent) =>
-    intent.function.recovery && !isRepair(builtinTypeOf(intent.function.on)) && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
+    isAutomatic(intent) && !isRepair(builtinTypeOf(intent.function.on)) && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
   return {
     name: "burst",
     reserves: true,
@@ -115,7 +114,7 @@ export function burstGuard(options: {
     preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("this action does not start a recovery")),
     giveBack: ({ run }) => reservations.giveBack(begun, run),
     async check(intent) {
-      if (intent.function.on === recoveryRequested && !options.cannotBeCut(intent.machine)) {
+      if (isOrderedRecovery(intent) && !options.cannotBeCut(intent.machine)) {
         await reservations.reserve(begun, intent.run, clock.now(), () => true, intent.machine);
       }
       if (!begins(intent)) return allow("this action does not start a recovery");

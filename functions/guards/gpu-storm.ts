@@ -1,6 +1,7 @@
 import { builtinTypeOf, type Clock, cached, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
 import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../gpus/rules/gpu-storms.ts";
+import { isAutomatic } from "../rules/acts.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**
@@ -30,8 +31,9 @@ export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepa
   });
   return {
     name: "gpu-storm",
-    async check({ event, function: spec, machine, verb }) {
-      if (!spec.recovery || !isGpuRepair(builtinTypeOf(event)) || !["settle-node", "cordon"].includes(verb))
+    async check(intent) {
+      const { event, machine, verb } = intent;
+      if (!isAutomatic(intent) || !isGpuRepair(builtinTypeOf(event)) || !["settle-node", "cordon"].includes(verb))
         return allow("this action does not start a GPU repair");
       const { machines, text } = await stormNow();
       if (!machines.has(machine)) return allow("few other machines have GPU faults");

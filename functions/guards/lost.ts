@@ -1,18 +1,9 @@
-import {
-  type ActIntent,
-  type EventStore,
-  type Guard,
-  type Incident,
-  type Runs,
-  readJournal,
-  recoveryRequested,
-  switchesOff,
-} from "#events";
+import { type ActIntent, type EventStore, type Guard, type Incident, type Runs, readJournal, switchesOff } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
 import { isStale } from "../recovery/rules/evidence.ts";
-import { recovers } from "../rules/acts.ts";
+import { isOrderedRecovery, recovers } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";
 import { allow, ask, refuse, wait } from "../rules/verdict.ts";
 
@@ -20,9 +11,9 @@ import { allow, ask, refuse, wait } from "../rules/verdict.ts";
  * Why a recovery that nobody ordered must not begin: a person has ended the recovery of this loss. Another program may report the machine
  * again at any time.
  */
-const endedBy = (loss: Incident | undefined, { function: spec, machine }: Pick<ActIntent, "function" | "machine">): string | undefined =>
-  loss?.ended && spec.on !== recoveryRequested
-    ? `an operator stopped its recovery (${loss.ended.why}). To recover it: lightsout recover ${machine}`
+const endedBy = (loss: Incident | undefined, intent: Pick<ActIntent, "event" | "function" | "machine">): string | undefined =>
+  loss?.ended && !isOrderedRecovery(intent)
+    ? `an operator stopped its recovery (${loss.ended.why}). To recover it: lightsout recover ${intent.machine}`
     : undefined;
 
 const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
@@ -59,7 +50,7 @@ export function lostGuard(
     async check(intent) {
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this action does not require an unresponsive machine");
-      if (intent.function.on !== recoveryRequested && isOnTrial(await ports.restrictions.trials?.of(intent.machine), ports.history.now()))
+      if (!isOrderedRecovery(intent) && isOnTrial(await ports.restrictions.trials?.of(intent.machine), ports.history.now()))
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
@@ -74,7 +65,7 @@ export function lostGuard(
       // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.
       if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
-      if (intent.function.on === recoveryRequested) return allow(why);
+      if (isOrderedRecovery(intent)) return allow(why);
       if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
       if (open) return allow(why);
       return wait(`${why}, but Lightsout has not detected the failure itself yet. It fences only machines that it has seen healthy`);

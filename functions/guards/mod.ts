@@ -1,7 +1,9 @@
 import { type Clock, cached, createStorms, type Guard, type GuardSources, powerRecord } from "#events";
 import type { Ports } from "../define.ts";
+import { readBoots } from "../fleet/boots.ts";
 import { drillLapsed } from "../fleet/drills.ts";
 import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
+import { createRestartedWithin } from "../probes/restarted.ts";
 import { withLateAsUnknown } from "../recovery/rules/evidence.ts";
 import { attemptsFor, repairsSick } from "../repair/rules/repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
@@ -27,6 +29,7 @@ import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { followLosses, repeatGuard } from "./suspect-workload.ts";
 import { trustGuard } from "./trust.ts";
+import { turnsGuard } from "./turns.ts";
 import { wattsGuard } from "./watts.ts";
 import { petGuard, selfProtectionGuard } from "./workloads.ts";
 
@@ -108,6 +111,7 @@ export function createGuards(
       store: runtime.store,
       inventory: ports.inventory,
       now,
+      restartedWithin: createRestartedWithin(ports, async (machine) => (await readBoots(runtime.store, machine)).at(-1)?.at),
     }),
     stormGuard({
       // Use the Nodes that the watch has seen, because listing thousands of them would take seconds.
@@ -140,6 +144,8 @@ export function createGuards(
       clock,
       windowMs: options.storm.windowMs,
     }),
+    // After `budget`, so that requests over budget are refused at once and do not queue.
+    turnsGuard(ports, runtime),
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.

@@ -15,13 +15,12 @@ import {
   type RunSummary,
   type Runs,
   readJournal,
-  recoveryRequested,
   switchesOff,
   switchesOn,
 } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
 import type { Attempt } from "../repair/rules/repair.ts";
-import { incidentOf, recovers } from "../rules/acts.ts";
+import { incidentOf, isOrderedRecovery, recovers } from "../rules/acts.ts";
 import { bootIdIn } from "../rules/journals.ts";
 import { traitsOf } from "../rules/traits.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
@@ -40,6 +39,7 @@ export function againGuard(options: {
   store: EventStore;
   inventory: Inventory;
   now: () => number;
+  restartedWithin?: Guard["restartedWithin"];
 }): Guard {
   const cyclesOn = (type: string): boolean =>
     options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
@@ -47,6 +47,7 @@ export function againGuard(options: {
   return {
     name: "again",
     concerns: recovers,
+    ...(options.restartedWithin && { restartedWithin: options.restartedWithin }),
     async check(intent) {
       const { machine, run, event } = intent;
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
@@ -73,7 +74,7 @@ export function againGuard(options: {
           !(repairs.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
         )
           continue;
-        if (intent.function.on === recoveryRequested) {
+        if (isOrderedRecovery(intent)) {
           // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
           // decision.
           const until = at + milliseconds(bootTimeout(machine, options));

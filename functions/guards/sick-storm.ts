@@ -1,7 +1,8 @@
-import { type ActIntent, cached, type Guard, repairDue } from "#events";
+import { type ActIntent, cached, type Guard, isBuiltinThat, isSickRepair, repairDue } from "#events";
 import type { Ports } from "../define.ts";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type StormRuntime, sickStorms, stormyGroups } from "../repair/storms.ts";
+import { isAutomatic } from "../rules/acts.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
@@ -18,8 +19,11 @@ export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "dia
     ]);
     return nextStorms(known, groups, clock.now(), ports.policy.storm.cooldownMs);
   });
-  const concerns = ({ function: { on }, observed, verb }: ActIntent) =>
-    on === repairDue && (verb === "service-restart" || verb === "cordon") && observed.is !== "done";
+  const concerns = (intent: ActIntent) => {
+    const { function: spec, observed, verb } = intent;
+    const begins = (verb === "service-restart" || verb === "cordon") && observed.is !== "done";
+    return begins && isBuiltinThat(isSickRepair, spec.on) && (spec.on === repairDue || isAutomatic(intent));
+  };
   return {
     name: "sick-storm",
     concerns,

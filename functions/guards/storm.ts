@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type Clock, cached, type Guard, type Storm } from "#events";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type OutageSources, readStorms } from "../recovery/outage.ts";
-import { isUnattended, mayStopWork, recovers } from "../rules/acts.ts";
+import { isAutomatic, mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
 import { allow, wait } from "../rules/verdict.ts";
@@ -21,8 +21,6 @@ export function stormGuard(options: {
 }): Guard {
   const { clock, limits, nodes, sources, storms } = options;
   const groupsNow = cached(clock, async () => readStorms(await nodes(), sources, limits));
-  // `recover` overrides a storm only on a person's order.
-  const isAutomatic = (intent: ActIntent): boolean => intent.function.recovery || (recovers(intent) && isUnattended(intent));
   const concerns = (intent: ActIntent) => isAutomatic(intent) && mayStopWork(intent);
   return {
     name: "storm",

@@ -1,5 +1,6 @@
 import { newcomerMs } from "#adapters/cluster/port.ts";
 import { type ActIntent, builtinTypeOf, type EventStore, followBucket, type Guard, type Incident, isRepair, type KvEntry } from "#events";
+import { isAutomatic } from "../rules/acts.ts";
 import { allow, ask } from "../rules/verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "closedAt" | "announced" | "workloads" | "suspects" | "newcomers">;
@@ -40,7 +41,7 @@ export function repeatGuard(options: {
   now: () => number;
 }): Guard {
   const nothingShared = allow("no workload in common with another failed machine");
-  const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isRepair(builtinTypeOf(intent.function.on));
+  const concerns = (intent: ActIntent) => isAutomatic(intent) && intent.first && !isRepair(builtinTypeOf(intent.function.on));
   /** A list asks about every machine with the same incidents, so they are indexed once. */
   const indexes = new WeakMap<readonly Loss[], ReadonlyMap<string, Loss>>();
   const incidentOf = (machine: string, all: readonly Loss[]) => {

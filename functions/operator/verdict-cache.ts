@@ -39,6 +39,7 @@ export const guardScopes: Readonly<Record<string, "machine" | "group" | "anythin
   quiet: "group",
   budget: "group",
   burst: "group",
+  turns: "group",
   capacity: "group",
   storage: "group",
   battery: "group",

@@ -5,10 +5,14 @@ import {
   bmcRestartRequested,
   builtinTypeOf,
   configApplyRequested,
+  type FunctionSpec,
+  functionsIn,
   isBuiltinThat,
   isRecovery,
+  isRepair,
   nodeReturnedLate,
   orderedBy,
+  recoveryRequested,
   removalRequested,
   reviveRequested,
   sleepRequested,
@@ -25,8 +29,26 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
 /** Whether a program or a site's function decided on this run, and no person has approved it as part of a plan. */
 export const isUnattended = ({ event }: Pick<ActIntent, "event">): boolean => event.lsauto === true && !event.lsapproved;
 
+/** Returns a function that says whether a run belongs to a function that the site has added, or was caused by one. */
+export function createIsBySite(specs: readonly FunctionSpec[]): (run: Pick<ActIntent, "event" | "function">) => boolean {
+  // A function that was removed since is the site's too.
+  const standard = new Set(specs.filter(({ own }) => own !== "added").map(({ id }) => id));
+  return ({ event, function: spec }) => spec.own === "added" || functionsIn(event).some((id) => !standard.has(id));
+}
+
+/** Whether a run caused this event, and not one of Lightsout's controllers or a sender outside. */
+export const isEmitted = ({ event }: Pick<ActIntent, "event">): boolean => event.lschain !== undefined;
+
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
+
+/** Whether a person has requested or approved this recovery. The same event from a function or a program overrides no guard. */
+export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">): boolean =>
+  intent.function.on === recoveryRequested && !isUnattended(intent);
+
+/** Whether the run is a recovery or a repair that no person has requested. */
+export const isAutomatic = (intent: Pick<ActIntent, "event" | "function">): boolean =>
+  intent.function.recovery || (isUnattended(intent) && (recovers(intent) || isBuiltinThat(isRepair, intent.function.on)));
 
 /** Whether the function finishes a recovery that timed out. A site's function that may do more on this event does not count. */
 export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
@@ -48,8 +70,9 @@ export const wakesFirst = (intent: Pick<ActIntent, "function">): boolean => trai
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
 
-/** Whether the function shuts a machine down because its UPS is on battery. */
-export const isShedding = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === batteryOffRequested;
+/** Whether the function shuts a machine down because its UPS is on battery. A function's word for that is not enough. */
+export const isShedding = (intent: Pick<ActIntent, "event" | "function">): boolean =>
+  intent.function.on === batteryOffRequested && !isEmitted(intent);
 
 /**
  * Whether a person requested a hard power cut (`--hard`), or a battery demands a shutdown. Guards still ask the cluster's API, but do not

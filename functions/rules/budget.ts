@@ -1,7 +1,6 @@
 import {
   type ActIntent,
   type ActVerb,
-  batteryBackRequested,
   builtinTypeOf,
   type FunctionSpec,
   functionsIn,
@@ -12,13 +11,17 @@ import {
   switchesOff,
   type Use,
 } from "#events";
-import { isNameConfirmed, isShedding, isUnattended, mayStopWork, recovers, revives } from "./acts.ts";
+import { incidentOf, isEmitted, isNameConfirmed, isUnattended, mayStopWork, recovers, revives } from "./acts.ts";
 
 /** One counter of restarts, with the rates that limit it. */
 export interface Budget {
   readonly key: string;
   readonly whose: string;
   readonly rates: readonly Rate[];
+  /** The use is one of the site's functions. */
+  readonly isBySite?: boolean;
+  /** The uses that count for this run. Default: all. */
+  readonly counted?: (used: readonly Use[]) => readonly Use[];
 }
 
 type Limit = NonNullable<FunctionSpec["limit"]>;
@@ -34,26 +37,32 @@ export const isRestart = (verb: ActVerb): boolean => switchesOff(verb) || reboot
  * machine that has started only because a revival has cut its mains.
  *
  * @param limited the site's functions that have a limit
+ * @param isBySite one of the site's functions has caused the run
  */
-export function budgetsUsedBy(intent: ActIntent, limited: readonly FunctionSpec[]): Budget[] {
+export function budgetsUsedBy(intent: ActIntent, limited: readonly FunctionSpec[], isBySite: boolean): Budget[] {
   const { event, function: spec, machine } = intent;
   if (!mayStopWork(intent) || (revives(intent) && (intent.hasCut || isNameConfirmed(intent)))) return [];
   const isStandard = spec.own !== "added";
-  const followsUps = isStandard && (isShedding(intent) || spec.on === batteryBackRequested);
-  if (!spec.limit && (followsUps || !spec.acts.some(isRestart))) return [];
+  if (!spec.limit && !spec.acts.some(isRestart)) return [];
   // A function that reports a loss must not keep the machine from being recovered.
   const causes = event.lsapproved || (isStandard && recovers(intent)) ? [] : functionsIn(event);
   return [
-    ...(spec.limit || isUnattended(intent) ? budgetsOf(intent) : []),
+    ...(spec.limit || isUnattended(intent) ? budgetsOf(intent, isBySite && !isVerifiedLoss(intent)) : []),
     ...limited.filter(({ id }) => id === spec.id || causes.includes(id)).flatMap((cause) => limitsOf(cause, machine)),
   ];
 }
 
-/**
- * The fleet has one budget for recoveries and repairs, and another for GPUs, so that faulty GPUs cannot keep a lost machine from being recovered.
- */
+/** Whether the run recovers a machine that Lightsout has itself found to be lost. Then it does not matter whose function is involved. */
+const isVerifiedLoss = (intent: ActIntent): boolean =>
+  recovers(intent) && (intent.function.own !== "added" || (incidentOf(intent.event) !== undefined && !isEmitted(intent)));
+
+/** Leaves out what the site's functions have used since the last other use. So a machine's last recovery is never theirs to spend. */
+const withoutLatestOfSite = (used: readonly Use[]): readonly Use[] => used.slice(0, used.findLastIndex((use) => !use.isBySite) + 1);
+
+/** GPU repairs and the site's functions have their own budgets for the fleet, so that they cannot keep a lost machine from being recovered. */
 const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
 const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };
+const ofFunctions = { key: "fleet-functions", whose: "the fleet's budget for your functions" };
 
 const machineKey = (machine: string): string => `machine/${machine}`;
 const fleetRates = ({ fleet, siteFleet }: Limit): Rate[] => [fleet ?? [], siteFleet ?? []].flat();
@@ -63,15 +72,21 @@ export const budgetKeysOf = (machine: string, limited: readonly FunctionSpec[]):
   machineKey(machine),
   ofRecoveries.key,
   ofGpus.key,
+  ofFunctions.key,
   ...limited.flatMap((spec) => limitsOf(spec, machine)).map(({ key }) => key),
 ];
 
 /** The site's two budgets for an act: its machine's and the fleet's. A built-in function's limit states them. */
-export function budgetsOf({ machine, function: { budget, limit, on, own } }: ActIntent): Budget[] {
+export function budgetsOf(intent: ActIntent, isBySite: boolean): Budget[] {
+  const { machine, function: spec } = intent;
+  const { budget, limit, on, own } = spec;
   const rates: Limit = (own ? budget : (limit ?? budget)) ?? {};
+  const mayUseLast = !isBySite && (recovers(intent) || !isUnattended(intent));
+  const ofMachine = { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [], isBySite };
+  const ofLightsout = isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries;
   return [
-    { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [] },
-    { ...(isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries), rates: fleetRates(rates) },
+    { ...ofMachine, ...(mayUseLast && { counted: withoutLatestOfSite }) },
+    { ...(isBySite ? ofFunctions : ofLightsout), rates: fleetRates(rates) },
   ];
 }
 

@@ -17,7 +17,7 @@ import {
 } from "#events";
 import { isApplyingFirmware } from "../firmware/rules/journal.ts";
 import { decidedIn } from "../repair/rules/repair.ts";
-import { incidentOf, isCorrection, isPlanned, obeysQuietHours } from "./acts.ts";
+import { incidentOf, isCorrection, isEmitted, isPlanned, isUnattended, obeysQuietHours } from "./acts.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
@@ -25,6 +25,7 @@ import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 interface Rival extends Contender {
   readonly function: RunbookId | "other";
   readonly traits: Traits;
+  readonly aim: FunctionSpec["aim"];
 }
 
 type Ids = readonly Rival["function"][];
@@ -52,9 +53,10 @@ const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply"];
 /** The precedence among the runs of these functions. */
 export function createPrecedence(functions: readonly FunctionSpec[]): Precedence {
   const lookUp = traitsById(functions);
+  const aims = new Map(functions.map(({ aim, id }) => [id, aim]));
   const rival = (run: Contender): Rival => {
     const traits = lookUp(run.function);
-    return { ...run, function: traits.runbook ?? "other", traits };
+    return { ...run, function: traits.runbook ?? "other", traits, aim: aims.get(run.function) };
   };
   return (by, holder) => mayTakeOver(rival(by), rival(holder));
 }
@@ -65,7 +67,7 @@ export function createPrecedence(functions: readonly FunctionSpec[]): Precedence
  */
 function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (keepsFlashing(by, holder)) return false;
-  if (by.function === "battery-off") return yieldsToBattery(holder);
+  if (followsUps(by)) return yieldsToBattery(holder);
   if (holder.function === "battery-back") return isOrder(by) || isOneOf(by.function, "rebuild", "etcd-bootstrap", "revive");
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
   if (alwaysTakesOver(by, holder)) return true;
@@ -75,6 +77,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (isSickRepair(builtinTypeOf(by.event)) && yieldsToRepair(by, holder)) return true;
+  if (waitsForTurn(holder) && passesTurn(by)) return true;
   if (waitsForQuiet(holder.entries) || waitsForLimit(holder)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
@@ -183,7 +186,7 @@ function isOvertaken(by: Rival, holder: Rival): boolean {
  * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a
  * hint, and the machine may be healthy.
  */
-const isLoss = ({ event, function: name }: Rival): boolean => name === "recover" || incidentOf(event) !== undefined;
+const isLoss = (run: Rival): boolean => (run.function === "recover" && !isUnattended(run)) || incidentOf(run.event) !== undefined;
 
 const waitsForRestartedBmc = ({ entries }: Rival): boolean =>
   entries.findLast((entry) => entry.is === "intent")?.verb === "reset-controller" && !isHeldUp(entries);
@@ -216,9 +219,11 @@ function yieldsToRepair(by: Rival, { entries, event, function: name }: Rival): b
 /**
  * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
  */
-function yieldsToBattery({ entries, function: name }: Rival): boolean {
-  return name !== "battery-off" && (!isHalfInstalled(entries) || isHeldUp(entries));
+function yieldsToBattery(holder: Rival): boolean {
+  return !followsUps(holder) && (!isHalfInstalled(holder.entries) || isHeldUp(holder.entries));
 }
+
+const followsUps = (run: Rival): boolean => run.function === "battery-off" && !isEmitted(run);
 
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
@@ -233,6 +238,19 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   const last = lastProgress(entries);
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
+}
+
+/** Whether a restart by a site's function waits for those of other machines. */
+function waitsForTurn({ entries }: Rival): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.guard === "turns";
+}
+
+/** Recoveries, repairs, power-offs and a person's restart make a waiting restart pointless. Any other run would only lose it. */
+function passesTurn(by: Rival): boolean {
+  if (recoveries.includes(by.function)) return isLoss(by);
+  if (isOneOf(by.function, "power-cycle", "machine-reboot")) return orderedBy(by.event) !== undefined;
+  return isRepair(builtinTypeOf(by.event)) || (by.aim === "off" && by.function !== "sleep");
 }
 
 /** Whether a run is a recovery, a repair, a wake, or an order that does not wait for the end of quiet hours itself. */

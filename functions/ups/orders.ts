@@ -5,6 +5,7 @@ import {
   type RunStatus,
   type RunSummary,
   runIdOf,
+  runOfSource,
   stableId,
   type Worker,
 } from "#events";
@@ -67,7 +68,8 @@ export function createOrders<Data extends { machine: string }>(
       if (causes.size === 0) return;
       const open = await picture.records<RunSummary>("runs");
       for (const { value } of open.values()) {
-        const isOurs = value.function === name && builtinTypeOf(value.event) === event.type;
+        const isOurs =
+          value.function === name && builtinTypeOf(value.event) === event.type && runOfSource(site, value.event.source) === undefined;
         const cause = isOurs && !orders.has(value.key) ? causes.get(value.key) : undefined;
         if (cause !== undefined) orders.set(value.key, { run: value.run, cause, attempt: 0, at: clock.mono() });
       }

@@ -11,6 +11,7 @@ import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
 import { byOthers } from "./others-work.ts";
 import { fed } from "./outlets.ts";
+import { bySensors } from "./own-functions.ts";
 import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
@@ -69,6 +70,7 @@ const kinds = {
   ...sideBySide,
   ...inSystems,
   ...byOthers,
+  ...bySensors,
 };
 export type What = keyof typeof kinds;
 

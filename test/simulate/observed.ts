@@ -1,4 +1,4 @@
-import { type Duration, type Fact, milliseconds, type RunName } from "#events";
+import { type Duration, type Fact, functionsIn, milliseconds, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
@@ -38,6 +38,8 @@ export interface Down {
 export interface SeenRun {
   readonly function: string;
   readonly machine: string;
+  /** The functions that its event has passed through. */
+  readonly chain: readonly string[];
   /** When its order was accepted, or else when it began. `boot` is the machine's boot number at that time. */
   readonly asked: number;
   readonly boot: number;
@@ -235,6 +237,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         runs.set(run, {
           function: name,
           machine,
+          chain: functionsIn(fact.event),
           asked: at,
           boot,
           hard,

@@ -185,6 +185,8 @@ export async function startProcess(options: {
   readonly chats?: readonly Chat[];
   /** Is added to the revision of every function. */
   readonly upgrades?: number;
+  /** The site's own functions. */
+  readonly own?: readonly FunctionSpec[];
   /** Every event that a typed command sends passes this, which gives it its id. */
   readonly onTyped: (event: Incoming, deliver: (id: string) => Promise<Accepted>) => Promise<Accepted>;
 }): Promise<Process> {
@@ -210,7 +212,7 @@ export async function startProcess(options: {
   const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "type" | "triggers" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
-    const functions = withBudgets(await loadFunctions(undefined), config).map((spec) => ({
+    const functions = withBudgets([...(await loadFunctions(undefined)), ...(options.own ?? [])], config).map((spec) => ({
       ...spec,
       revision: (spec.revision ?? 0) + (options.upgrades ?? 0),
     }));

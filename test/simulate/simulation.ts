@@ -37,6 +37,7 @@ import { createOnCall, withPeople } from "./on-call.ts";
 import { adviceWorks, createOperator } from "./operator.ts";
 import { othersWorkInvariants } from "./others-work.ts";
 import { fed } from "./outlets.ts";
+import { ownFunctionInvariants, ownFunctions } from "./own-functions.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
@@ -83,6 +84,8 @@ export interface History {
   readonly checks?: boolean;
   /** Its boot signals are calibrated, and one worker has `cutRestarting`. It needs the pace `leases`. */
   readonly fastPaths?: boolean;
+  /** The site has the two functions of the manual. */
+  readonly ownFunctions?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -163,6 +166,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...proofInvariants,
         ...budgetInvariants,
         ...othersWorkInvariants,
+        ...(history.ownFunctions && ownFunctionInvariants(history.maxUnavailable)),
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
         ...capacity?.ofRequests,
@@ -208,6 +212,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     const process: Process = await startProcess({
       ...{ name, config: configNow(), store: tapped(name), time, pace, sabotage },
       upgrades: scene.upgrades,
+      own: history.ownFunctions ? ownFunctions : [],
       async onTyped({ type, data }, deliver) {
         const id = `typed-${++requests}`;
         const accepted = await record(process, { type, data: data as object, id }, () => deliver(id));

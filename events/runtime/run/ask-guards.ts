@@ -8,6 +8,7 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
+import { endIfRestarted } from "./restarted.ts";
 import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
@@ -85,7 +86,8 @@ export async function askGuards(guards: readonly Guard[], intent: ActIntent, lef
 
 /**
  * Asks all guards about an act now. Returns their verdicts if all allow it. Otherwise waits for the guard that holds the act back, or for a
- * person's answer, and returns `undefined`: time has passed, so the caller must observe the machine again. Throws if a guard refuses.
+ * person's answer, and returns `undefined`: time has passed, so the caller must observe the machine again. Throws if a guard refuses,
+ * or if the run's restart is no longer needed.
  */
 export async function judge(
   context: RunContext,
@@ -95,6 +97,7 @@ export async function judge(
 ): Promise<readonly Verdict[] | undefined> {
   const { journal, runtime, control, spec } = context;
   control.boundary();
+  await endIfRestarted(context);
   const intent = intentOf(context, step, act, observed);
   const verdicts = await unlessEnded(context, async (leftBehind) => {
     const never = await laterRefusals(runtime.guards, intent);

@@ -56,7 +56,7 @@ const contenderOf = ({ event, journal, spec }: RunContext): Contender => ({ func
 
 /** Whether an order takes the power away whatever state the machine is in: it is a hard one, or a battery runs out. */
 export const isUrgent = (event: CloudEvent<unknown>): boolean =>
-  isEventOf(batteryOffRequested, event) ||
+  (isEventOf(batteryOffRequested, event) && event.lschain === undefined) ||
   ((isEventOf(powerOffRequested, event) || isEventOf(powerCycle, event)) && (event.data as { hard?: boolean }).hard === true);
 
 /** Asks a run to end, because the machine goes to `by`. */

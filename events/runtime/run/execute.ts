@@ -22,6 +22,7 @@ import { withDiagnosis } from "./diagnosis.ts";
 import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
+import { skipIfRunning } from "./overlap.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { persist } from "./waits.ts";
@@ -95,6 +96,7 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
   try {
     if (needsMachine) {
       await untilUnblocked(context);
+      await skipIfRunning(context);
       await claimMachine(context);
     }
     for (;;) {

@@ -17,6 +17,7 @@ export function conductOf(
 ): Pick<RunOutcome, "fault" | "idle"> {
   const blocked = blockedIn(entries);
   if (blocked && !blocked.waits) return { idle: true, ...(blocked.loop && { fault: { kind: "loop", functions: blocked.loop } }) };
+  if (end.isSkipped) return { idle: true };
   if (end.status === "failed" && (spec.own || end.isBug)) return { fault: { kind: "error", functions: [spec.id] } };
   if (end.status === "ok") return spec.on === runFinished && !entries.some((entry) => "step" in entry) ? { idle: true } : {};
   const verdicts = entries.findLast((entry) => entry.is === "judged")?.verdicts ?? [];

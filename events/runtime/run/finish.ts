@@ -15,6 +15,7 @@ import { consequenceOf } from "../provenance.ts";
 import { cancelChildren } from "./endings.ts";
 import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
+import { unregisterRun } from "./overlap.ts";
 
 /**
  * Does everything that follows a `finished` entry. Idempotent: any worker that finds a finished run may do all of it again. The order
@@ -37,6 +38,7 @@ export async function epilogue(
     if (spec && isBuiltinThat(isRecovery, spec.on)) await endRound(runtime, name, entries);
     await runtime.claims.release(machine, name.run);
   }
+  if (spec?.skipIfRunning) await unregisterRun(runtime, spec, name);
   if (status === "cancelled") await cancelChildren(runtime, name, reason);
   if (status === "failed") await deadLetter(runtime, name, entries, reason ?? "failed");
   await runtime.bus.publish(

@@ -1,0 +1,59 @@
+// The function option `skipIfRunning`.
+import { type Entry, journalSubject, runOfSource } from "../../journal.ts";
+import { createRecords } from "../../records.ts";
+import type { Use } from "../../reservations.ts";
+import { encodeToken } from "../../store.ts";
+import type { RunContext, RunName, RuntimeContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
+import type { FunctionSpec } from "../function.ts";
+import { retryStore } from "./waits.ts";
+
+/** The open runs of one function for one key. Their journals decide, so an entry that a crash has left blocks nothing. */
+const recordsOf = ({ store }: Pick<RuntimeContext, "store">) => createRecords<{ readonly uses: readonly Use[] }>(store.kv, "reservations");
+
+/** Each tick of a schedule has its own key, so all ticks share one record. */
+const keyOf = ({ id, on }: FunctionSpec, { key }: RunName): string => encodeToken(`running/${id}/${on.schedule ? on.type : key}`);
+
+/** Ends a run before its first step if its function skips events, and has another open run for the same key. */
+export async function skipIfRunning(context: RunContext): Promise<void> {
+  const { name, spec } = context;
+  const other = spec.skipIfRunning ? await retryStore(context, () => register(context)) : undefined;
+  if (other === undefined) return;
+  const reason = `skipped, because run ${other} of ${spec.id}${spec.on.schedule ? "" : ` for ${name.key}`} had not finished`;
+  throw new RunEnd({ kind: "finish", status: "ok", code: "needless", reason, isSkipped: true });
+}
+
+/** Registers the run as open, or returns the run that was first. */
+async function register({ event, journal, name, runtime, spec }: RunContext): Promise<string | undefined> {
+  const { clock, site, store } = runtime;
+  const [records, key] = [recordsOf(runtime), keyOf(spec, name)];
+  const ended = new Set<string>();
+  for (const { run } of (await records.get(key))?.value.uses ?? []) {
+    const last = (await store.log.last("journal", journalSubject(spec.id, run)))?.data as Entry | undefined;
+    if (last === undefined || last.is === "finished") ended.add(run);
+  }
+  // A run that began before its function had the option must finish its work.
+  const hasBegun = journal.entries.some(
+    (entry) => entry.is === "intent" || entry.is === "obliged" || entry.is === "asked" || entry.is === "done",
+  );
+  // A function may continue its own work by an event.
+  const emitter = runOfSource(site, event.source);
+  let other: string | undefined;
+  await records.change(key, (now) => {
+    const open = (now?.uses ?? []).filter(({ run }) => !ended.has(run));
+    const isListed = open.some(({ run }) => run === name.run);
+    const newest = open.at(-1)?.run;
+    other = isListed || hasBegun || newest === emitter ? undefined : newest;
+    return isListed || other !== undefined ? undefined : { uses: [...open, { run: name.run, at: clock.now() }] };
+  });
+  return other;
+}
+
+/** Removes a finished run from its record. Idempotent. */
+export async function unregisterRun(runtime: Pick<RuntimeContext, "store">, spec: FunctionSpec, name: RunName): Promise<void> {
+  await recordsOf(runtime).change(keyOf(spec, name), (now) => {
+    const uses = now?.uses.filter(({ run }) => run !== name.run) ?? [];
+    if (uses.length === (now?.uses.length ?? 0)) return undefined;
+    return uses.length > 0 ? { uses } : null;
+  });
+}
