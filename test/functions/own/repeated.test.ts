@@ -248,6 +248,15 @@ describe("budgets", () => {
     expect([await rig.ended(cycle), rig.world.machines().filter((box) => !box.up()).length]).toEqual(["ok", 4]);
   });
 
+  test("a function's battery-off gives way to that of the UPS", async () => {
+    const rig = await start(own(emit(lo.batteryOffRequested, { reason: "too hot" })), { machines: [{ name: machine, trust: "ask" }] });
+    await alert(rig);
+    await rig.clock.sleep(minutes);
+    const [asking] = await rig.worker.runs.open();
+    await rig.runtime.bus.publish(lo.batteryOffRequested, { machine, reason: "on battery" }, { id: "ups", source: "lightsout/test/ups" });
+    expect([asking?.status, await rig.ended(asking?.run ?? "")]).toEqual(["asking", "superseded"]);
+  });
+
   test("a function's request for a recovery does not pass for a person's", async () => {
     const rig = await start(own(emit(lo.recoveryRequested)));
     rig.world.machine(machine).hang();
