@@ -23,6 +23,7 @@ import { withDiagnosis } from "./diagnosis.ts";
 import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, parkAfterCrashes, settleIntents } from "./interrupt.ts";
+import { skipIfRunning } from "./overlap.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { persist } from "./waits.ts";
@@ -109,6 +110,7 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
   try {
     if (needsMachine) {
       await untilUnblocked(context);
+      await skipIfRunning(context);
       await claimMachine(context);
     }
     await noteExecuting(context, !isWaitingInStep(context.journal.entries));
