@@ -156,8 +156,8 @@ describe.concurrent("the process of a site's functions", () => {
     const run = await site.send("ticket", { id: "7" });
     await site.scene.until("it waits", async () => (await site.journal(run)).some(({ is }) => is === "waiting"));
     expect((await site.journal(run))[0]).toMatchObject({ key: "t7", event: { data: { id: 7 } } });
-    const document = JSON.stringify(await site.scene.call("GET", "/openapi.json"));
-    expect(/"const":"ticket".{400}/.exec(document)?.[0]).toMatch(/"data":\{[^}]*"properties":\{"id"/);
+    const { components } = await site.scene.call("GET", "/openapi.json");
+    expect(components.schemas["ticket.data"]).toMatchObject({ properties: { id: { type: "number" } }, required: ["id"] });
 
     const second = "version: 2, upcasters: { 1: ({ id }) => ({ ids: [id] }) }, schema: z.object({ ids: z.array(z.number()) }), key: () => 'all'";
     await site.scene.restart(async () => site.write("ticket.ts", source(second, "return JSON.stringify(event.data);")));
