@@ -5,7 +5,7 @@ import { LightsoutError } from "./errors.ts";
 import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
 import { isObject, type Json } from "./json.ts";
 import { nearest } from "./nearest.ts";
-import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
+import { byName, definitionOf, isEventOf, ownerOf, shadowsBuiltin } from "./shadowing.ts";
 import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
@@ -23,6 +23,10 @@ export interface StoredEvent<Data = unknown> {
 export interface Bus {
   /** Definitions by type. A site's own one shadows a built-in one. */
   readonly known: ReadonlyMap<string, EventDefinition>;
+  /** The values of `known`, in a list that grows with it. */
+  readonly definitions: readonly EventDefinition[];
+  /** Makes a type known that a run waits for or emits. Returns the definition in force, which is the first of its type. */
+  learn<Data>(definition: EventDefinition<string, Data>): EventDefinition<string, Data>;
   /** Stores one event durably. A repetition within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
   publish<Data>(definition: EventDefinition<string, Data>, data: Data, about: EventAbout): Promise<StoredEvent<Data>>;
   /** Events of one type and key after a position. Unusable events are left out. */
@@ -48,7 +52,8 @@ export interface EventAbout {
 
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
 export function createBus(store: EventStore, definitions: readonly EventDefinition[]): Bus {
-  const known = byName(definitions);
+  const known = new Map(byName(definitions));
+  const list = [...known.values()];
   const { log, signer } = store;
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
@@ -73,6 +78,17 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
 
   return {
     known,
+    definitions: list,
+    learn<Data>(definition: EventDefinition<string, Data>) {
+      const given = definition as unknown as EventDefinition;
+      const found = known.get(given.type);
+      if (!found) {
+        known.set(given.type, given);
+        list.push(given);
+      }
+      // A built-in name keeps its meaning until the next start, because all instances must agree on it.
+      return found && shadowsBuiltin(found) === shadowsBuiltin(given) ? (found as unknown as typeof definition) : definition;
+    },
     read,
     envelope(record) {
       const found = verified(record);

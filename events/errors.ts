@@ -142,7 +142,10 @@ export function ignoreDeviceFailure(error: unknown): undefined {
 /** A thrown value as one line for a person: its message and its hint. */
 export function explain(error: unknown): string {
   if (error instanceof LightsoutError) return error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;
-  return messageOf(error);
+  // `fetch` says only "fetch failed". Its cause has the code and the address, or one error for each address of the host.
+  const cause = error instanceof TypeError && error.cause instanceof Error ? error.cause : undefined;
+  const causes = cause instanceof AggregateError && cause.errors.length > 0 ? cause.errors : [cause ?? []].flat();
+  return causes.length > 0 ? `${messageOf(error)}: ${causes.map(messageOf).join(", ")}` : messageOf(error);
 }
 
 /** The message of anything that was thrown, without a hint. */

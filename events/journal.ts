@@ -155,6 +155,8 @@ export type Fact =
       readonly paused?: boolean;
       /** The run waits because the cluster's API does not answer. */
       readonly outage?: true;
+      /** The type of the event that the run waits for. Like a paused wait, this is no working time. */
+      readonly event?: string;
     }
   | { readonly is: "obliged"; readonly obligation: Obligation }
   | { readonly is: "cleared"; readonly kind: Obligation["kind"] }

@@ -1,3 +1,5 @@
+import { installRequested, rebuildRequested } from "./catalogue/machine.ts";
+import { drillRequested, powerCycle } from "./catalogue/power.ts";
 import type { Obligation, RunStatus } from "./journal.ts";
 import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
@@ -120,6 +122,8 @@ export interface DesiredPower {
   readonly since?: string;
   /** The event that set it. */
   readonly event?: string;
+  /** The type of that event. Releases up to 0.5.0 did not write this; their `why` is the type unless a reason was given. */
+  readonly type?: string;
   /** Why the order was carried out only in part. Removed by a new order, or by a run that brings the machine into the desired state. */
   readonly partly?: string;
   /** Set if a run emitted the order. Absent if a person gave it. */
@@ -128,13 +132,23 @@ export interface DesiredPower {
   readonly before?: DesiredPower;
 }
 
+/** These commands leave a machine on, but say nothing about how long it should stay on. */
+const oneTimeCommands: readonly string[] = [drillRequested, powerCycle, rebuildRequested, installRequested].map(({ type }) => type);
+
+/** Whether a person's command keeps functions from setting the opposite power state. A one-time command does so only until its run ends. */
+export const isStandingOrder = ({ before, emitted, type, want, why = "" }: DesiredPower): boolean =>
+  want !== undefined && !emitted && (want === "off" || before !== undefined || !oneTimeCommands.includes(type ?? why));
+
+/** The code of the verdict that refuses a function because of a standing order. Its reason needs no introduction. */
+export const standingOrderCode = "standing-order";
+
 /**
  * Sets the desired power. With `revocable`, the previous value is kept for `revertDesired`. Setting the same event twice has no further
- * effect. An order that a run emits never replaces one that a person gave.
+ * effect. An order that a run emits never replaces a standing order, nor takes the place of a person who wants the same.
  */
 export function setDesired(entry: LedgerEntry, next: DesiredPower & { readonly event: string }, revocable: boolean): LedgerEntry {
   const [rest, now] = split(entry);
-  if (next.emitted && now.want !== undefined && !now.emitted) return entry;
+  if (next.emitted && (isStandingOrder(now) || (now.want === next.want && !now.emitted))) return entry;
   return { ...rest, ...next, ...(revocable ? { before: without(now, next.event, now.before ?? {}) } : {}) };
 }
 
@@ -192,8 +206,8 @@ export const isRevocable = (power: DesiredPower, event: string): boolean =>
   power.before !== undefined && (power.event === event || isRevocable(power.before, event));
 
 function split(entry: LedgerEntry): [Omit<LedgerEntry, keyof DesiredPower>, DesiredPower] {
-  const { want, asleep, shed, removed, why, by, since, event, partly, emitted, before, ...rest } = entry;
-  const power = { want, asleep, shed, removed, why, by, since, event, partly, emitted, before };
+  const { want, asleep, shed, removed, why, by, since, event, type, partly, emitted, before, ...rest } = entry;
+  const power = { want, asleep, shed, removed, why, by, since, event, type, partly, emitted, before };
   return [rest, Object.fromEntries(Object.entries(power).filter(([, value]) => value !== undefined))];
 }
 

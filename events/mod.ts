@@ -110,10 +110,12 @@ export {
   endShed,
   failedRevival,
   isAsleep,
+  isStandingOrder,
   oldEtcdText,
   replaceDesired,
   setShed,
   standingCut,
+  standingOrderCode,
   switchedOffBy,
 } from "./ledger.ts";
 export { listed } from "./listed.ts";
@@ -179,7 +181,16 @@ export type {
   Sequel,
   Step,
 } from "./runtime/function.ts";
-export type { FunctionStep, Notice, Notify, NotifyOptions, RestartOptions } from "./runtime/function-step.ts";
+export type {
+  FunctionStep,
+  Notice,
+  Notify,
+  NotifyOptions,
+  PowerOffOptions,
+  RequestOptions,
+  RestartOptions,
+  WakeOptions,
+} from "./runtime/function-step.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
@@ -187,6 +198,7 @@ export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
+export { overdueId } from "./runtime/run/restart.ts";
 export { withTimeout } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
@@ -201,7 +213,7 @@ export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, pinKey, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";
-export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
+export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export { type StepTitle, type StepTitles, stepTitle, type Titled, titledReason, withTitle } from "./step-titles.ts";

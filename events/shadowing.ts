@@ -15,6 +15,14 @@ export type BuiltinType = (typeof catalogue)[keyof typeof catalogue]["type"];
 
 const builtinByType = new Map<string, Named>(builtinEvents.map((definition) => [definition.type, definition]));
 
+/** The events that a function declares. */
+interface Listener {
+  readonly on: EventDefinition;
+  readonly cancelOn?: EventDefinition | undefined;
+  readonly overtakenBy?: EventDefinition | undefined;
+  readonly events?: readonly EventDefinition[] | undefined;
+}
+
 type Named = Pick<EventDefinition, "type">;
 type Owned = Pick<CloudEvent<unknown>, "type" | "lsowner">;
 
@@ -34,6 +42,21 @@ export function byName(definitions: readonly EventDefinition[]): ReadonlyMap<str
     known.set(definition.type, shadowsBuiltin(before) ? before : definition);
   }
   return known;
+}
+
+/**
+ * The built-in events, `more`, and the events of these functions. A type may be defined again for a wait; the definition of a trigger
+ * counts. A chat command that starts no function is left out, because the menus would offer it.
+ */
+export function eventsOf(functions: readonly Listener[], more: readonly EventDefinition[] = []): EventDefinition[] {
+  const all = new Set([...builtinEvents, ...more, ...functions.map(({ on }) => on)]);
+  const types = new Set([...all].map(builtinTypeOf));
+  for (const event of functions.flatMap(({ cancelOn, events = [], overtakenBy }) => [cancelOn ?? [], overtakenBy ?? [], events].flat())) {
+    if (types.has(builtinTypeOf(event)) || event.command) continue;
+    types.add(builtinTypeOf(event));
+    all.add(event);
+  }
+  return [...all];
 }
 
 /** The definition that an event follows. `known` comes from `byName`. */

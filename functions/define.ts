@@ -119,8 +119,8 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   /** The version of the API that the code is written for: 2, or 1 for that of Lightsout 0.1.0. Default: guessed from the source text. */
   readonly apiVersion?: 1 | 2;
   /**
-   * Increment this when you change the steps or their results. Runs of another revision are then brought to a safe state, not replayed.
-   * Default 0.
+   * Increment this when you rename, remove or reorder steps, or change their results. Runs of another revision are then brought to a
+   * safe state, not replayed. Default 0.
    */
   readonly revision?: number;
   /** How a run of another revision continues. Default: it restarts if it has at most cordoned its machine, and is `parked` otherwise. */
@@ -153,7 +153,7 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly question?: FunctionSpec["question"];
   /** Display titles by step name. Unlike a name, a title can change without a new revision. Default: steps are shown under their names. */
   readonly titles?: Readonly<Record<string, string>>;
-  /** Time limit for a run. Waiting for approvals, guards and claims does not count. Default 1 h. */
+  /** Time limit for a run. Waiting for approvals, guards, claims and events does not count. Default 1 h. */
   readonly timeout?: Duration;
   /** How often the function may restart machines, directly or through the events that it emits. The site's budgets apply too. */
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };

@@ -26,7 +26,7 @@ export { collectEvidence } from "./recovery/steps/lost.ts";
 
 export {
   type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type FunctionStep, machineRebootRequested, type NotifyOptions,
-  type RestartOptions, type ScheduleOptions,
+  type PowerOffOptions, type RequestOptions, type RestartOptions, type ScheduleOptions, type WakeOptions,
 } from "#events";
 
 // Events, steps and acts.

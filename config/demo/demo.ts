@@ -118,6 +118,7 @@ export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line
     log,
     machines: closet,
     withStorage: true,
+    drilled: true,
     ...own,
     functions: functions?.folder,
     env: { ...phone?.lab.env, ...own.env },
@@ -153,7 +154,7 @@ export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line
   };
   try {
     say("Started a simulated rack. Its BMCs, Talos, kubelets and Kubernetes API use their real protocols on loopback");
-    say("The lab trusts every machine from the start. On a real site, trust auto needs a passed drill");
+    say("Its installed machines start with a passed drill, which trust auto needs");
     if (!stopping) return await play();
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
     printAddress(lab.lightsout, out);

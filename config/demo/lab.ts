@@ -11,6 +11,7 @@ import { parseConfig } from "../load.ts";
 import type { Config } from "../schema/schema.ts";
 import { type Serving, startServing } from "../serve/live-reload.ts";
 import { type ComposeOptions, compose, type Lightsout, openSiteStore } from "../wire/compose.ts";
+import { recordDrills } from "./drills.ts";
 
 /** How much faster than real time the lab runs by default. */
 export const labSpeed = 20;
@@ -79,6 +80,8 @@ export interface LabOptions {
   readonly unlisted?: readonly string[];
   /** Installs Longhorn and Rook's Ceph in the cluster. */
   readonly withStorage?: boolean;
+  /** As on a real site, trust `auto` needs a passed drill, and the machines that can pass one have. */
+  readonly drilled?: boolean;
   /** A folder with functions, as an absolute path. */
   readonly functions?: string | undefined;
   /** Further keys of `lightsout.yaml`. */
@@ -129,15 +132,22 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     const serving = await serve(config, (config.functions ?? options.unlisted) !== undefined, {
       log,
       clock,
+      drills: options.drilled === true,
       osAddress: rack.osAddress,
       kubeconfigText: (await options.cluster?.(rack)) ?? rack.kubeconfig,
     });
-    rack.bootFrom(serving.lightsout.bootUrl);
     const close = async () => {
       await serving.close();
       await rack.close();
       rmSync(folder, { recursive: true, force: true });
     };
+    rack.bootFrom(serving.lightsout.bootUrl);
+    if (options.drilled) {
+      await recordDrills(serving.lightsout, options.machines ?? servers).catch(async (error: unknown) => {
+        await serving.close();
+        throw error;
+      });
+    }
     return {
       clock,
       rack,

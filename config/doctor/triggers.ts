@@ -1,4 +1,4 @@
-import { builtinEvents, byName, listed } from "#events";
+import { byName, eventsOf, listed } from "#events";
 import type { Config } from "../schema/schema.ts";
 import { loadFunctions } from "../wire/functions.ts";
 import { openSilences, triggerProblems } from "../wire/triggers.ts";
@@ -7,7 +7,7 @@ import { broken, type Finding, failure, ok, warning } from "./check.ts";
 /** Checks the rules for alerts and the senders of webhooks, and that Alertmanager lists its silences. It creates none. */
 export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
   if (!config.alertmanager && !config.webhooks) return [];
-  const events = [...byName([...builtinEvents, ...(await loadFunctions(config.functions)).map(({ on }) => on)]).values()];
+  const events = [...byName(eventsOf(await loadFunctions(config.functions))).values()];
   const problems = triggerProblems(config, events).map(({ fix, message, path }) => failure(path.join("."), message, fix));
   return [
     ...(problems.length > 0 ? problems : judgeReceivers(config)),

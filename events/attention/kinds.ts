@@ -152,6 +152,7 @@ const kinds = {
   "function-error": {},
   "function-loop": {},
   "function-budget": {},
+  "function-refused": {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },

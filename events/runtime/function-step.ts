@@ -1,14 +1,30 @@
 import type { Duration } from "../duration.ts";
 import type { Step } from "./step.ts";
 
+/** The options of every step that starts a built-in function for a machine, and all that `step.powerOn` has. */
+export interface RequestOptions {
+  /** Shown with the run that carries out the request. Default: the name of your function. */
+  readonly reason?: string | undefined;
+  /** The request is cancelled if it cannot start in this time, for example during a freeze or a pending approval. Default 4 h. */
+  readonly within?: Duration;
+}
+
 /** The options of `step.restart`. */
-export interface RestartOptions {
+export interface RestartOptions extends RequestOptions {
   /** `power-cycle` (default) shuts the machine down and powers it on. `reboot` reboots it through Talos and needs no BMC. */
   readonly how?: "power-cycle" | "reboot";
-  /** Shown with the restart's run. Default: the name of your function. */
-  readonly reason?: string | undefined;
-  /** The restart is cancelled if it cannot start in this time, for example during a freeze or a pending approval. Default 4 h. */
-  readonly within?: Duration;
+}
+
+/** The options of `step.powerOff`. */
+export interface PowerOffOptions extends RequestOptions {
+  /** Cuts the power without a drain or a shutdown. Default false. */
+  readonly hard?: boolean;
+}
+
+/** The options of `step.wake`. */
+export interface WakeOptions extends RequestOptions {
+  /** Keeps the machine awake for at least this long, up to 7 days. Default: it may sleep again when it is idle. */
+  readonly for?: Duration;
 }
 
 /** The options of `step.notify`. */
@@ -39,6 +55,27 @@ export interface FunctionStep extends Step {
    * await step.restart("restart", machine, { how: "reboot" });
    */
   restart(name: string, machine: string, options?: RestartOptions): Promise<{ readonly run: string }>;
+  /**
+   * Drains a machine and powers it off, in the same way as `step.restart`. Returns when the machine is off, and throws otherwise. It stays
+   * off until a function or an operator powers it on. Refused if an operator's last command was to power it on.
+   * @example
+   * await step.powerOff("power off", machine, { reason: "the room is too hot" });
+   */
+  powerOff(name: string, machine: string, options?: PowerOffOptions): Promise<{ readonly run: string }>;
+  /**
+   * Powers a machine on, in the same way as `step.restart`. Returns when the machine is in service, and throws otherwise. Refused if an
+   * operator's last command was to power it off.
+   * @example
+   * await step.powerOn("power on", machine);
+   */
+  powerOn(name: string, machine: string, options?: RequestOptions): Promise<{ readonly run: string }>;
+  /**
+   * Wakes a sleeping machine, in the same way as `step.restart`. Returns when the machine is in service, also if it was awake, and throws
+   * otherwise. Refused if the machine was powered off.
+   * @example
+   * await step.wake("wake", machine, { for: "2h" });
+   */
+  wake(name: string, machine: string, options?: WakeOptions): Promise<{ readonly run: string }>;
   /**
    * Sends plain text through the site's chats. Returns when the message is stored, so a chat service that is down does not delay the run.
    * @example

@@ -58,6 +58,8 @@ export interface FunctionSpec {
   /** Default: an interrupted run that has done more than cordon its machine parks. */
   readonly ifInterrupted?: IfInterrupted | undefined;
   readonly on: EventDefinition;
+  /** Further events that must be known from the start, such as those that it waits for. Of two with one type, the first counts. */
+  readonly events?: readonly EventDefinition[] | undefined;
   readonly uses: readonly string[];
   /** The only acts it may perform. A function with acts claims its event's machine before anything else. */
   readonly acts: readonly ActVerb[];
@@ -74,7 +76,7 @@ export interface FunctionSpec {
   readonly overtakenBy?: EventDefinition | undefined;
   /** The first sentence of a guard's question, while the run has not yet taken the machine down. It says what the whole run does. */
   readonly question?: ((machine: string) => string) | undefined;
-  /** The limit of a run's working time. Waiting for people, guards and claims does not count. */
+  /** The limit of a run's working time. Waiting for people, guards, claims and events does not count. */
   readonly timeout: Duration;
   /** For a site's function, a limit on its own restarts and those that it causes. `siteFleet` is a second rate for the fleet. */
   readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate; readonly siteFleet?: Rate } | undefined;

@@ -214,7 +214,8 @@ export interface Step {
    */
   sleep(name: string, duration: Duration, options?: { readonly since?: string; readonly paused?: boolean }): Promise<void>;
   /**
-   * Waits for an event with this run's key, after the trigger, the last action and the last match. Returns `undefined` on timeout.
+   * Waits for a built-in event or one of your own with this run's key, sent after the trigger, the last action and the last match.
+   * Returns its data, or `undefined` after `within`. The wait does not count against your function's timeout.
    * @example
    * const booted = await step.waitFor("it has booted", machineBooted, { within: "10m" });
    */
@@ -237,11 +238,11 @@ export interface Step {
    */
   emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
   /**
-   * Gives the run's outcome a code. Call it after the last step, before the handler returns or throws.
+   * Records why the run ended, for example `needless` if there was nothing to do. Call it after the last step. With `result`, it also
+   * says what a successful run changed or found, and the run's `reason` stays `ok`.
    * @example
    * if (result === "already") step.endsAs("needless");
    */
   endsAs(code: OutcomeCode): void;
-  /** Describes what a successful run changed or found. Unlike a string that the handler returns, it leaves the run's `reason` at `ok`. */
   endsAs(code: OutcomeCode | undefined, result: string): void;
 }

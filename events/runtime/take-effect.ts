@@ -19,6 +19,7 @@ import { setPause } from "../pauses.ts";
 import { type Watts, wattsKey } from "../power-seen.ts";
 import { createRecords } from "../records.ts";
 import { frozenByLightsout, type Hold, replaceBoard } from "../settings.ts";
+import { builtinTypeOf } from "../shadowing.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
@@ -45,7 +46,9 @@ export async function takeEffect(
     // Only a person's restart overrides a power-off. The guard `ledger` refuses any other.
     const keepsOff = isAuto && definition === powerCycle;
     await ledger.change(key, (now) =>
-      keepsOff && now.want === "off" ? now : setDesired(now, { want, why, since, event, ...orderedBy }, acting),
+      keepsOff && now.want === "off"
+        ? now
+        : setDesired(now, { want, why, since, event, type: builtinTypeOf(definition), ...orderedBy }, acting),
     );
     // Only a person undoes a person's decision to stop a recovery.
     if (want === "on" && !isAuto) await incidents.resume(key);

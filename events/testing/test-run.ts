@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { EventDefinition } from "../define-event.ts";
+import { type Duration, milliseconds } from "../duration.ts";
 import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../journal.ts";
 import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
@@ -23,6 +24,8 @@ export interface TestRunOptions {
   readonly replay?: boolean;
   /** Called when the worker runs and the event is published. Use it to publish more events or to decide approvals. */
   readonly meanwhile?: (worker: Worker, clock: FakeClock, run: string) => Promise<void> | void;
+  /** Events for `step.waitFor`. Each is sent `after` this much fake time since the start (default at once), unless the run has ended. */
+  readonly send?: readonly { readonly event: Pick<EventDefinition, "type">; readonly data: unknown; readonly after?: Duration }[];
   /** Stops waiting for the run after this much fake time; default 7 days. */
   readonly limitMs?: number;
   readonly events?: readonly EventDefinition[];
@@ -76,8 +79,16 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   const id = options.eventId ?? randomUUID();
   const { event } = await worker.runtime.bus.publish(spec.on, options.data, { id, source: "test" });
   const run = runIdOf("test", spec.id, event.source, event.id);
+  const subject = journalSubject(spec.id, run);
+  const began = clock.mono();
   await options.meanwhile?.(worker, clock, run);
-  const ended = await whenEnded(store, clock, journalSubject(spec.id, run), options.limitMs ?? 7 * 86_400_000);
+  const timed = (options.send ?? []).map(({ after = "0s", ...one }) => ({ ...one, at: began + milliseconds(after) }));
+  for (const { at, data, event: sent } of timed.toSorted((a, b) => a.at - b.at)) {
+    if ((await whenEnded(store, clock, subject, at - clock.mono())).status !== "unfinished") break;
+    const { bus } = worker.runtime;
+    await bus.publish(bus.learn(sent as EventDefinition), data, { id: randomUUID(), source: "test" });
+  }
+  const ended = await whenEnded(store, clock, subject, options.limitMs ?? 7 * 86_400_000);
   await worker.stop();
   return { run, ...ended, messages, store, time };
 }

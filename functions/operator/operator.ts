@@ -117,7 +117,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   return {
     site: runtime.site,
     version,
-    events: [...runtime.bus.known.values()],
+    events: runtime.bus.definitions,
     now: () => runtime.clock.now(),
     accept: (incoming) => worker.accept({ ingress, ...incoming }),
     runs: runs.newest,

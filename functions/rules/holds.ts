@@ -1,5 +1,16 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, checksWhole, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
+import {
+  type ActIntent,
+  checksWhole,
+  type Hold,
+  isStandingOrder,
+  type LedgerEntry,
+  type NodeHold,
+  personText,
+  powerOnRequested,
+  standingOrderCode,
+  switchesOn,
+} from "#events";
 import { isCorrection, isHardOrder, removes, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
@@ -54,14 +65,22 @@ function passes(
   return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }
 
+const refuseOverride = (machine: string, want: string, aim: string): Answer =>
+  refuse(
+    `${machine} was not powered ${aim}: an operator's last command left it ${want}, and a function cannot override that. To do it yourself: lightsout power ${aim} ${machine}`,
+    standingOrderCode,
+  );
+
 /** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
 export function judgeLedger(
   entry: LedgerEntry,
   intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb" | "event">>,
 ): Answer {
   const { by, why, quarantine } = entry;
+  const { aim, on, own, recovery } = intent.function;
+  const isFromFunction = !recovery && (own === "added" || intent.event?.lschain !== undefined);
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
-  const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
+  const want = (intent.planned && !(intent.event?.lschain && isStandingOrder(entry)) ? on.intends : undefined) ?? entry.want;
   if (quarantine && quarantine.run !== intent.run && !passes(quarantine, intent)) {
     const { failedCheck, notBooted, reason, since } = quarantine;
     // The reason ends with the hint of the run that has failed.
@@ -78,11 +97,14 @@ export function judgeLedger(
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no operator has requested a power state");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${personText(by)} requested power off (${why})`);
-  if (entry.asleep && want === "off" && intent.function.aim === "on")
-    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
-  if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
+  if (entry.asleep && want === "off" && aim === "on") return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
+  // A run whose event has set no desired power cannot have been overtaken by a later request. Only a person's order stops it.
+  if (want === "on" && aim === "off" && own === "added" && !on.intends && !entry.before && !isStandingOrder(entry))
+    return allow("no operator has requested that it stay on");
+  if (want !== undefined && aim !== undefined && want !== aim) {
+    if (isFromFunction && !entry.emitted && !entry.shed && (aim === "off" || on === powerOnRequested)) return refuseOverride(intent.machine, want, aim);
     return refuse(
-      `${personText(by)} requested power ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${intent.function.aim}`,
+      `${personText(by)} requested power ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${aim}`,
     );
   }
   return allow(want === undefined ? "no desired power state is set" : `its desired power state is ${want}`);

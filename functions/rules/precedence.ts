@@ -68,6 +68,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (by.function === "battery-off") return yieldsToBattery(holder);
   if (holder.function === "battery-back") return isOrder(by) || isOneOf(by.function, "rebuild", "etcd-bootstrap", "revive");
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
+  if (contradictsPerson(by, holder)) return false;
   if (alwaysTakesOver(by, holder)) return true;
   if (isCorrection(by) && yieldsToCorrection(holder)) return true;
   if (by.function === "node-lost" && explainsLoss(holder)) return false;
@@ -100,6 +101,18 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 }
+
+const opposites: Partial<Record<Rival["function"], Ids>> = {
+  "power-off": ["power-on", "power-cycle", "drill"],
+  "power-on": ["power-off", "remove"],
+};
+
+/** A function requests the opposite of a person's own command. The guard `ledger` will refuse that, so it must not end the person's run. */
+const contradictsPerson = (by: Rival, { event, function: name }: Rival): boolean =>
+  by.event.lschain !== undefined &&
+  event.lschain === undefined &&
+  orderedBy(event) !== undefined &&
+  isOneOf(name, ...(opposites[by.function] ?? []));
 
 /** The guard `firmware` would block whoever took over, and no run would be left to finish the update. */
 const keepsFlashing = ({ event }: Rival, { entries }: Rival): boolean =>

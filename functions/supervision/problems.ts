@@ -11,6 +11,7 @@ import {
   personText,
   type RunSummary,
 } from "#events";
+import { followRefusedRequests } from "./refused-requests.ts";
 import { followResults } from "./results.ts";
 
 const minFailures = 3;
@@ -20,8 +21,10 @@ const failureMs = 21 * 86_400_000;
 const refusalMs = 12 * 3_600_000;
 
 /** Finds paused built-in functions, functions that keep failing, stopped loops, and restarts that a budget refused. */
-export function functionProblems({ clock, picture, specs, store }: BaseContext): ProblemSource {
-  const readResults = followResults(store);
+export function functionProblems(runtime: BaseContext): ProblemSource {
+  const { clock, picture, specs, store } = runtime;
+  const requests = followRefusedRequests(runtime);
+  const readResults = followResults(store, requests.note);
   const byId = new Map(specs.map((spec) => [spec.id, spec]));
   return async () => {
     const [{ recent, refused }, pauseOf] = await Promise.all([readResults(), pausesIn(picture)]);
@@ -37,6 +40,7 @@ export function functionProblems({ clock, picture, specs, store }: BaseContext):
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
       ...specs.flatMap(({ id }) => ofFailures(id, recent.get(id)?.filter((run) => isOpen(run, failureMs)) ?? [])),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
+      ...requests.problems((run, by) => isOpen(run, refusalMs) && !pauseOf(by)?.isPaused && (pauseOf(by)?.since ?? "") <= run.updatedAt),
     ];
   };
 }

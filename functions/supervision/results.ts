@@ -13,8 +13,12 @@ const perFunction = 10;
 const maxRead = 5000;
 const pageSize = 500;
 
-/** Returns a function that reads the results. Each call reads only the runs that have finished since the last call. */
-export function followResults({ log }: EventStore): () => Promise<Results> {
+/**
+ * Returns a function that reads the results. Each call reads only the runs that have finished since the last call.
+ *
+ * @param onRun is called with each of those runs, and again if a reading fails
+ */
+export function followResults({ log }: EventStore, onRun?: (run: RunSummary) => Promise<void>): () => Promise<Results> {
   const recent = new Map<string, RunSummary[]>();
   const refused = new Map<string, RunSummary>();
   let after = 0;
@@ -33,6 +37,7 @@ export function followResults({ log }: EventStore): () => Promise<Results> {
     after = Math.max(after, end - maxRead);
     while (after < end) {
       const records = await log.read("runs", ">", { after, limit: pageSize });
+      for (const { data } of records) await onRun?.(data as unknown as RunSummary);
       for (const { data } of records) add(data as unknown as RunSummary);
       after = records.at(-1)?.seq ?? end;
     }

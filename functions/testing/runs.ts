@@ -2,12 +2,15 @@ import type { FunctionSpec } from "#events";
 import * as core from "../../events/testing/mod.ts";
 import machineReboot from "../machine-reboot.ts";
 import powerCycle from "../power-cycle.ts";
+import powerOff from "../power-off.ts";
+import powerOn from "../power-on.ts";
+import wake from "../wake.ts";
 
-/** Adds the runbooks that `step.restart` starts. Tests of older functions expect that the events which they emit start nothing. */
+/** Adds the runbooks that steps such as `step.restart` start. Tests of older functions expect that the events which they emit start nothing. */
 function withRunbooks(spec: FunctionSpec, others: readonly FunctionSpec[] = []): readonly FunctionSpec[] {
   if (spec.apiVersion !== 2) return others;
   const isMissing = (runbook: FunctionSpec): boolean => ![spec, ...others].some(({ id, on }) => id === runbook.id || on === runbook.on);
-  return [...others, ...[powerCycle, machineReboot].filter(isMissing)];
+  return [...others, ...[powerCycle, machineReboot, powerOff, powerOn, wake].filter(isMissing)];
 }
 
 /**

@@ -14,7 +14,16 @@ const calls = {
   errors: ["RefusedError", "TerminalError", "DeniedError"],
   testing: ["testRun", "crashEverywhere", "createFakeWorld", "createFakeTime"],
 };
-const options = ["FunctionOptions", "ScheduleOptions", "CommandOptions", "RestartOptions", "NotifyOptions", "RunOptions"];
+const options = [
+  "FunctionOptions",
+  "ScheduleOptions",
+  "CommandOptions",
+  "RestartOptions",
+  "PowerOffOptions",
+  "WakeOptions",
+  "NotifyOptions",
+  "RunOptions",
+];
 const commonPorts = ["inventory", "cluster", "power", "talos"];
 
 /** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */

@@ -115,6 +115,7 @@ export const entry = component<Titled<Entry>>()(
         left: z.number().exactOptional().describe("milliseconds left of a paused wait"),
         paused: z.boolean().exactOptional(),
         outage: z.literal(true).exactOptional().describe("the run is waiting for the Kubernetes API"),
+        event: z.string().exactOptional().describe("the type of the event that the run is waiting for"),
       }),
       entryOf("obliged", { obligation }),
       entryOf("cleared", { kind: obligation.shape.kind }),

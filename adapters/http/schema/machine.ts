@@ -155,6 +155,7 @@ const desiredPower = component<DesiredPower>()(
       by: text,
       since: text,
       event: text,
+      type: text.describe("the type of that event"),
       removed: z.literal(true).exactOptional().describe("set once `lightsout remove` has deleted its Node"),
       partly: text.describe("how the run ended, if the request was only partly carried out"),
       emitted: z.literal(true).exactOptional().describe("set by a run, not by an operator"),

@@ -32,6 +32,14 @@ export const instanceHelp = {
       step("Pause the function until you have fixed the cause", "lightsout functions pause <function>"),
     ],
   },
+  "function-refused": {
+    meaning: "One of your functions requested an action, such as a power-off, and Lightsout did not carry it out.",
+    causes: "A hold, a quarantine, an operator's power command or another guard refused it, or it could not start in time.",
+    steps: [
+      step("Read the reason, and run the command that it names if the action is still needed", "lightsout show <run>"),
+      step("Pause the function if it should not have made the request", "lightsout functions pause <function>"),
+    ],
+  },
   store: {
     meaning: "Lightsout cannot write to its store, so it starts no actions and cannot recover machines.",
     causes: "A full or failing disk, unreachable NATS servers, or a JetStream limit.",

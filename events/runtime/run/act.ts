@@ -10,6 +10,7 @@ import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetr
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
+import { explainPortError } from "./unlisted-ports.ts";
 import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
@@ -219,7 +220,11 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   const since = clock.now();
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
-    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe).catch(unobserved);
+    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe).catch((error: unknown) => {
+      const mistake = explainPortError(context, error);
+      if (mistake) throw mistake;
+      return unobserved(error);
+    });
     if (seen.is !== "cannot-tell") return seen;
     context.control.boundary();
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;

@@ -2,6 +2,7 @@ import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } 
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
 import { approvals, countRestarts, hasCut } from "../../journal-queries.ts";
+import { standingOrderCode } from "../../ledger.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -107,6 +108,7 @@ export async function judge(
   if (!held) return verdicts;
   const reason = `${held.guard}: ${held.reason}`;
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
+  if (held.code === standingOrderCode) throw new GuardRefusal(held.reason, false);
   if (held.says === "refuse") throw new GuardRefusal(`${act.verb} on ${act.machine} refused by ${reason}`, held.quarantine ?? false);
   if (held.says === "observe") {
     const planned = await runtime.planActs?.(spec.id, act.machine, journal.entries);

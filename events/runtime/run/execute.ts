@@ -11,7 +11,7 @@ import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { stepTitle } from "../../step-titles.ts";
 import { elapsedBetween } from "../../uptime.ts";
-import { portsOf, type RunContext } from "../context.ts";
+import type { RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
 import { consequenceOf } from "../provenance.ts";
@@ -24,6 +24,7 @@ import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
+import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 import { persist } from "./waits.ts";
 
 const unwritten = "cannot save the run's result";
@@ -106,9 +107,10 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
   }
 }
 
-const callHandler: Steps = async ({ runtime, spec, event, control }, step) => {
+const callHandler: Steps = async (context, step) => {
+  const { spec, event, control } = context;
   // A copy, because the guards decide by the envelope.
-  const summary = await spec.handler({ event: { ...event }, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+  const summary = await spec.handler({ event: { ...event }, step, ports: watchedPorts(context) } as unknown as HandlerContext);
   return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
 };
 
@@ -118,7 +120,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   try {
     end = await steps(context, createStep(memory));
   } catch (error) {
-    end = withLocation(endOfError(error), error, context.spec);
+    end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context.spec);
   }
   if (end.kind === "finish") end = withCode(end, memory);
   if (memory.open) end = await endOpenStep(memory, memory.open, end);
@@ -205,7 +207,7 @@ const pausing: readonly Entry["is"][] = ["fenced", "released", "judged"];
 /** Whether the run is in a wait that does not count as working time. A takeover or a repeated guard check does not end such a wait. */
 function isPaused(entries: readonly Entry[]): boolean {
   const last = entries.findLast((entry) => !pausing.includes(entry.is));
-  return last?.is === "asked" || last?.is === "parked" || (last?.is === "waiting" && last.paused === true);
+  return last?.is === "asked" || last?.is === "parked" || (last?.is === "waiting" && (last.paused === true || last.event !== undefined));
 }
 
 /** How long earlier workers have worked on the run. Only the time between two entries of the same worker counts, because clocks differ. */

@@ -1,17 +1,19 @@
+import { extendChain } from "../../chain.ts";
 import type { Incoming } from "../../define-event.ts";
 import { humanDuration, milliseconds } from "../../duration.ts";
 import { explain, RefusedError } from "../../errors.ts";
 import type { Obligation, OutcomeCode, Verdict } from "../../journal.ts";
 import { definitionOf, ownerOf } from "../../shadowing.ts";
 import { powerOffMethods, type StepTitle, stepTitle } from "../../step-titles.ts";
-import { portsOf, type RuntimeContext } from "../context.ts";
+import type { RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { switchesOn } from "../permit.ts";
 import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
-import { parseRestart, restartRequest } from "./restart.ts";
+import { machineSteps } from "./machine-requests.ts";
+import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 
 export interface PlannedStep extends Partial<StepTitle> {
   readonly step: string;
@@ -46,7 +48,8 @@ export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Pr
   return Promise.all(specs.map((spec) => planFunction(runtime, spec, incoming)));
 }
 
-async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming): Promise<Plan> {
+/** @param lschain the functions that would request this run */
+async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming, lschain?: string): Promise<Plan> {
   const data = spec.on.schema.parse(incoming.data);
   const event = eventFor(spec, {
     specversion: "1.0",
@@ -59,6 +62,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     ...ownerOf(runtime.bus.known, spec.on),
     ...(incoming.actor === undefined ? {} : { lsactor: incoming.actor }),
     ...(incoming.isProgram && { lsauto: true }),
+    ...(lschain && { lschain }),
     data,
   });
   const steps: PlannedStep[] = [];
@@ -158,17 +162,17 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       if (what) add({ step: name, what }, { matters: true, says: what });
       return { by: "plan" };
     },
-    async restart(name, machine, options) {
-      const { data, isOrder, runbook } = restartRequest(runtime, spec, parseRestart(machine, options));
+    ...machineSteps(runtime, spec, async (name, { data, isOrder, runbook }) => {
       const isUnattended = !isOrder || event.lsauto;
-      const child = await planFunction(runtime, runbook, { ...incoming, ...(isUnattended && { isProgram: true }), data });
+      const request = { ...incoming, ...(isUnattended && { isProgram: true }), data };
+      const child = await planFunction(runtime, runbook, request, extendChain(event, spec.id, "plan"));
       for (const one of child.steps)
         steps.push({ ...one, step: `${name}: ${one.step}`, ...(one.title && { title: `${stepTitle(spec, name)}: ${one.title}` }) });
       if (child.fails !== undefined) throw new RefusedError(child.fails);
       if (child.stops !== undefined) held.push(`${stepTitle(spec, name)}: ${child.stops}`);
       acted = true;
       return { run: "plan" };
-    },
+    }),
     async notify(name, text) {
       add({ step: name, what: `sends the message ${JSON.stringify(text)}` });
     },
@@ -177,13 +181,15 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     },
   };
 
+  const caller = { runtime, spec };
   let end: Pick<Plan, "fails" | "needless"> = {};
   try {
-    const result: unknown = await spec.handler({ event, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+    const result: unknown = await spec.handler({ event, step, ports: watchedPorts(caller) } as unknown as HandlerContext);
     if (isNeedless && !acted && typeof result === "string") end = { needless: result };
   } catch (error) {
-    end = { fails: explain(error) };
-    held.push(explain(error));
+    const fails = explain(explainPortError(caller, error) ?? error);
+    end = { fails };
+    held.push(fails);
   }
   return { function: spec.id, steps, ...(held.length > 0 ? { stops: held.join("; ") } : {}), ...end };
 }

@@ -1,32 +1,29 @@
 import { validData } from "../../bus.ts";
-import { orderedBy } from "../../chain.ts";
-import { type EventDefinition, stableId } from "../../define-event.ts";
+import type { EventDefinition } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
 import { marksFound, replayable, withValidApprovals } from "../../interruptions.ts";
-import { type Obligation, type OutcomeCode, RunLostError, sourceOfRun } from "../../journal.ts";
+import { type Obligation, type OutcomeCode, RunLostError } from "../../journal.ts";
 import { approvals, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
+import { shadowsBuiltin } from "../../shadowing.ts";
 import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { FunctionStep } from "../function-step.ts";
-import { emittedBy } from "../provenance.ts";
-import { takeEffect } from "../take-effect.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
+import { emitEvent } from "./emit.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
-import { parseRestart, restartStep } from "./restart.ts";
+import { childSteps } from "./restart.ts";
 import type { StepMemory } from "./step-memory.ts";
+import { explainPortError } from "./unlisted-ports.ts";
 import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
-
-/** No retry stores an event that is invalid, or too large for the store. */
-const finalForEvents = ["LO_EVENT_INVALID", "LO_STORE_TOO_BIG"];
 
 /** Creates the steps that a handler can use. */
 export function createStep(memory: StepMemory): FunctionStep {
@@ -80,11 +77,14 @@ export function createStep(memory: StepMemory): FunctionStep {
         const before = memory.done(name);
         if (before) return before.result as never;
         const { isPaused, left, outage: countOutage } = await countdown(context, name, milliseconds(within));
+        if (wakeOn) runtime.bus.learn(wakeOn);
         let position = wakeOn ? await retryStore(context, () => runtime.bus.position()) : 0;
         let shown = name;
         for (;;) {
           const probed = await probeOnce(context, probe, Math.max(milliseconds(timeout), 5000));
           control.boundary();
+          const mistake = "error" in probed && explainPortError(context, probed.error);
+          if (mistake) throw mistake;
           const met = "found" in probed ? probed.found : undefined;
           const isMet = met !== undefined && met !== null && met !== false;
           if (!isMet && !countsOutages) await countOutage("error" in probed ? outage(context, probed.error) : undefined);
@@ -126,12 +126,17 @@ export function createStep(memory: StepMemory): FunctionStep {
         await memory.record(name, undefined);
       }),
 
-    waitFor: (name, event, { within, where }) =>
+    waitFor: (name, wanted, { within, where }) =>
       memory.enter(name, async () => {
+        const event = runtime.bus.learn(wanted);
         const before = memory.done(name);
         if (before) return before.result as never;
+        if (shadowsBuiltin(event) && runtime.bus.known.get(event.type) !== event)
+          throw new TerminalError(`step "${name}" cannot receive your event ${event.type}, because a built-in event has that name`, {
+            hint: "Import the built-in event from lightsout, or give yours another name",
+          });
         const from = waitPosition(journal.entries);
-        const left = await deadline(context, name, milliseconds(within));
+        const { left } = await countdown(context, name, milliseconds(within), { event: event.type });
         for (;;) {
           const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
           const match = news.find((item) => where?.(item.event.data) ?? true);
@@ -146,14 +151,13 @@ export function createStep(memory: StepMemory): FunctionStep {
 
     approve: (name, options) => memory.enter(name, () => approveStep(memory, name, options)),
 
-    restart: async (name, machine, options) => restartStep(memory, name, parseRestart(machine, options)),
+    ...childSteps(memory),
 
     notify: (name, text, options) => memory.enter(name, () => notifyStep(memory, name, text, options)),
 
     emit: (name, event, data) =>
       memory.enter(name, async () => {
         if (memory.done(name, true)) return;
-        // An event that will be refused must not take effect.
         validData(event, data);
         if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
           throw new LightsoutError(
@@ -164,11 +168,7 @@ export function createStep(memory: StepMemory): FunctionStep {
             },
           );
         }
-        const source = sourceOfRun(runtime.site, context.name.run);
-        const id = stableId(context.name.run, name);
-        const about = { id, by: orderedBy(context.event) ?? source, emitted: true, isAuto: context.event.lsauto } as const;
-        await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
-        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }), finalForEvents);
+        await emitEvent(context, name, runtime.bus.learn(event) as EventDefinition, data);
         await memory.record(name, undefined);
       }),
   };
@@ -238,6 +238,8 @@ async function withAttempts<Result>(
     } catch (error) {
       control.boundary();
       if (halt?.aborted) throw error;
+      const mistake = explainPortError(context, error);
+      if (mistake) throw mistake;
       const final = error instanceof TerminalError || error instanceof RefusedError || error instanceof DeniedError;
       if (error instanceof RunEnd || error instanceof RunLostError || final) throw error;
       tries += 1;

@@ -26,9 +26,15 @@ export const outageMs = 24 * 3_600_000;
  * than the possible difference between two workers' clocks starts again with each worker. The countdown can be paused while the cluster is
  * unreachable.
  *
- * @param since the act whose outcome starts the wait; default now
+ * @param about.since the act whose outcome starts the wait; default now
+ * @param about.event the type of the event that ends the wait
  */
-export async function countdown(context: RunContext, step: string, withinMs: number, since?: string): Promise<Countdown> {
+export async function countdown(
+  context: RunContext,
+  step: string,
+  withinMs: number,
+  { event, since }: { readonly since?: string | undefined; readonly event?: string } = {},
+): Promise<Countdown> {
   const { journal, runtime } = context;
   const { clock } = runtime;
   const isOurs = ({ by }: Entry) => by === runtime.worker() || withinMs > clocksApartMs;
@@ -48,10 +54,10 @@ export async function countdown(context: RunContext, step: string, withinMs: num
   const left = () => (paused ? paused.left - Math.max(0, clock.mono() - paused.since - outageMs) : end - clock.mono());
   const begin = async () => {
     const until = clock.now() + left();
-    await journal.append({ is: "waiting", step, reason: step, until });
+    await journal.append({ is: "waiting", step, reason: step, until, ...(event && { event }) });
     context.show({ status: "waiting", reason: step, step, nextWake: until });
   };
-  if (noted) context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
+  if (noted && noted.event === event) context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
   else await begin();
   return {
     left,
@@ -78,7 +84,7 @@ const timeShownBy = (entries: readonly Entry[]): number =>
 
 /** Like `countdown`, for a wait that is never paused. Returns a function that returns the remaining time. */
 export const deadline = async (context: RunContext, step: string, withinMs: number, since?: string): Promise<() => number> =>
-  (await countdown(context, step, withinMs, since)).left;
+  (await countdown(context, step, withinMs, { since })).left;
 
 /** Records and shows what holds up the work of a step, if that is new. Work that has outlived its step records nothing. */
 export async function showWait(

@@ -10,7 +10,7 @@ import { createLocalProblems, withLocalProblems } from "../../local-problems.ts"
 import { parseRate } from "../../reservations.ts";
 import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
-import { builtinEvents } from "../../shadowing.ts";
+import { eventsOf } from "../../shadowing.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts";
@@ -108,14 +108,13 @@ const longestWindow = (functions: readonly FunctionSpec[]): number => {
 /** Creates the first part of a worker. `createWorkerOn` adds the rest. */
 export function createWorkerBase(options: BaseOptions): WorkerBase {
   const { store, clock, site, functions, check, precedence = {}, prepare } = options;
-  const events = [...builtinEvents, ...(options.events ?? []), ...functions.map((spec) => spec.on)];
   const records = recordsIn(store, clock, longestWindow(functions));
   const localProblems = createLocalProblems(clock);
   const runtime: BaseContext = {
     site,
     store,
     clock,
-    bus: createBus(store, [...new Set(events)]),
+    bus: createBus(store, eventsOf(functions, options.events)),
     picture: createFleetPicture(store, clock),
     ...records,
     localProblems,

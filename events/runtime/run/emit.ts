@@ -1,0 +1,41 @@
+import { type EventAbout, validData } from "../../bus.ts";
+import { orderedBy } from "../../chain.ts";
+import { type EventDefinition, stableId } from "../../define-event.ts";
+import { sourceOfRun } from "../../journal.ts";
+import type { RunContext } from "../context.ts";
+import { emittedBy } from "../provenance.ts";
+import { takeEffect } from "../take-effect.ts";
+import { retryStore } from "./waits.ts";
+
+/** No retry stores an event that is invalid, or too large for the store. */
+const finalForEvents = ["LO_EVENT_INVALID", "LO_STORE_TOO_BIG"];
+
+/**
+ * Publishes the event of a step. Repeating this after a crash starts no second run.
+ *
+ * @param how.isAuto the event is no person's order, even if the run's own event is
+ * @param how.takesEffect false leaves the desired power and the settings as they are
+ */
+export async function emitEvent(
+  context: RunContext,
+  step: string,
+  event: EventDefinition,
+  data: unknown,
+  { isAuto = false, takesEffect = true } = {},
+): Promise<Pick<EventAbout, "id" | "source">> {
+  const { name, position, runtime } = context;
+  // An event that will be refused must not take effect.
+  const key = event.key(validData(event, data));
+  const [id, source] = [stableId(name.run, step), sourceOfRun(runtime.site, name.run)];
+  const { actor, provenance: inherited } = emittedBy(context);
+  const provenance = { ...inherited, ...(isAuto && { lsauto: true as const }) };
+  // The order's run may have ended since the crash, and then nothing would settle a desired power that is set again.
+  const sent = event.intends ? await retryStore(context, () => runtime.bus.since(event, key, position)) : [];
+  if (sent.some((item) => item.event.id === id)) return { id, source };
+  if (takesEffect) {
+    const by = (isAuto ? undefined : orderedBy(context.event)) ?? source;
+    await retryStore(context, () => takeEffect(runtime, event, key, data, { id, by, emitted: true, isAuto: provenance.lsauto }));
+  }
+  await retryStore(context, () => runtime.bus.publish(event, data, { id, source, actor, provenance }), finalForEvents);
+  return { id, source };
+}

@@ -1,0 +1,69 @@
+// What `step.restart`, `step.powerOff`, `step.powerOn` and `step.wake` ask of a built-in runbook. Runs and plans share it.
+import { z } from "zod";
+import { machineRebootRequested, powerCycle, powerOffRequested, powerOnRequested } from "../../catalogue/power.ts";
+import { wakeRequested } from "../../catalogue/scale.ts";
+import type { EventDefinition } from "../../define-event.ts";
+import { type Duration, isDuration } from "../../duration.ts";
+import { TerminalError } from "../../errors.ts";
+import type { RuntimeContext } from "../context.ts";
+import type { FunctionSpec } from "../function.ts";
+import type { FunctionStep } from "../function-step.ts";
+import { parseArguments } from "./step-arguments.ts";
+
+/** One call of such a step. */
+export interface MachineRequest {
+  readonly method: keyof typeof nouns;
+  /** Such as `restart of gpu-01`. */
+  readonly what: string;
+  readonly machine: string;
+  readonly within: Duration;
+  readonly runbook: FunctionSpec;
+  readonly data: unknown;
+  /** Whether it counts as the request of the person who started the caller, if a person did. */
+  readonly isOrder: boolean;
+}
+
+const nouns = { restart: "restart", powerOff: "power-off", powerOn: "power-on", wake: "wake" } as const;
+
+const duration = z.custom<Duration>((value) => typeof value === "string" && isDuration(value), "use a duration such as 30m");
+const common = z.strictObject({ machine: z.string().min(1), reason: z.string().optional(), within: duration.default("4h") });
+
+/** The event that a step sends, and the fields that it adds to `machine` and `reason`. */
+type Sends = { readonly event: Pick<EventDefinition, "type">; readonly fields?: object };
+
+const schemas: Readonly<Record<MachineRequest["method"], z.ZodType<z.output<typeof common> & Sends>>> = {
+  restart: common.extend({ how: z.enum(["power-cycle", "reboot"]).optional() }).transform(({ how, ...rest }) => ({
+    ...rest,
+    ...(how === "reboot" ? { event: machineRebootRequested } : { event: powerCycle, fields: { onlyIfOn: true } }),
+  })),
+  powerOff: common
+    .extend({ hard: z.boolean().default(false) })
+    .transform(({ hard, ...rest }) => ({ ...rest, event: powerOffRequested, fields: { hard } })),
+  powerOn: common.transform((given) => ({ ...given, event: powerOnRequested })),
+  wake: common
+    .extend({ for: duration.optional() })
+    .transform(({ for: lasts, ...rest }) => ({ ...rest, event: wakeRequested, fields: { ...(lasts && { for: lasts }) } })),
+};
+
+/** Creates these steps. Each validates its arguments, and passes the request to `carryOut`. */
+export function machineSteps(
+  { specs }: Pick<RuntimeContext, "specs">,
+  caller: FunctionSpec,
+  carryOut: (name: string, request: MachineRequest) => Promise<{ readonly run: string }>,
+): Pick<FunctionStep, MachineRequest["method"]> {
+  const stepOf = (method: MachineRequest["method"]) => async (name: string, machine: string, options?: object) => {
+    const parsed = parseArguments(`step.${method}(name, machine, options)`, schemas[method], { ...options, machine });
+    const { event, fields, reason = `requested by the function ${caller.id}`, within } = parsed;
+    const what = `${nouns[method]} of ${machine}`;
+    const runbook = specs.find(({ acts, id, on }) => on === event && acts.length > 0 && id !== caller.id);
+    if (!runbook) {
+      throw new TerminalError(`The ${what} is not possible, because no other function handles ${event.type}`, {
+        hint: "Rename your function that replaces the built-in one. In a test, declare apiVersion: 2 in the function",
+      });
+    }
+    // An external event is a hint, whoever has sent it, and a viewer may not order a change of power.
+    const isOrder = caller.on.origin === "operator" && caller.on.command?.role !== "viewer";
+    return carryOut(name, { method, what, machine, within, runbook, isOrder, data: { machine, reason, ...fields } });
+  };
+  return { restart: stepOf("restart"), powerOff: stepOf("powerOff"), powerOn: stepOf("powerOn"), wake: stepOf("wake") };
+}

@@ -1,0 +1,29 @@
+// Explains the failure of a function that uses a port without listing it. The port stays `undefined`, because code may test for it.
+import { TerminalError } from "../../errors.ts";
+import { portsOf, type RunContext } from "../context.ts";
+
+type Caller = Pick<RunContext, "runtime" | "spec">;
+
+/** The names that each run has looked for in its ports in vain, the latest first. */
+const missed = new WeakMap<Caller, readonly string[]>();
+
+/** The ports that a handler gets. Only a name that they lack reaches the prototype, which records it. */
+export function watchedPorts(caller: Caller): Readonly<Record<string, unknown>> {
+  const get = (target: object, name: string | symbol): unknown => {
+    if (typeof name === "string" && Object.hasOwn(caller.runtime.ports, name))
+      missed.set(caller, [...new Set([name, ...(missed.get(caller) ?? [])])]);
+    return Reflect.get(target, name);
+  };
+  return Object.setPrototypeOf(portsOf(caller.runtime, caller.spec), new Proxy({}, { get }));
+}
+
+/** The error to report instead, if this one came from reading a member of an unlisted port. No retry can fix that. */
+export function explainPortError(caller: Caller, error: unknown): TerminalError | undefined {
+  if (!(error instanceof TypeError)) return undefined;
+  // The engine names the member only in its message.
+  const [, read, destructured] = /of undefined \(reading '(\w+)'\)|destructure property '(\w+)' .* undefined/.exec(error.message) ?? [];
+  const member = read ?? destructured;
+  const port = member && missed.get(caller)?.find((name) => member in Object(caller.runtime.ports[name]));
+  if (!port) return undefined;
+  return Object.assign(new TerminalError(`ports.${port} is not available`, { hint: `Add "${port}" to uses` }), { stack: error.stack });
+}
