@@ -65,11 +65,12 @@ function passes(
   return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }
 
-const refuseOverride = (machine: string, want: string, aim: string): Answer =>
-  refuse(
-    `${machine} was not powered ${aim}: an operator's last command left it ${want}, and a function cannot override that. To do it yourself: lightsout power ${aim} ${machine}`,
-    standingOrderCode,
-  );
+function refuseOverride({ by, why }: LedgerEntry, machine: string, aim: string): Answer {
+  // The reason for a power-off still matters. The reason for a power-on is usually long gone.
+  const order = aim === "on" ? `${personText(by)} requested power off (${why})` : "an operator's last command left it on";
+  const instead = `To do it yourself: lightsout power ${aim} ${machine}`;
+  return refuse(`${machine} was not powered ${aim}: ${order}, and a function cannot override that. ${instead}`, standingOrderCode);
+}
 
 /** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
 export function judgeLedger(
@@ -102,7 +103,8 @@ export function judgeLedger(
   if (want === "on" && aim === "off" && own === "added" && !on.intends && !entry.before && !isStandingOrder(entry))
     return allow("no operator has requested that it stay on");
   if (want !== undefined && aim !== undefined && want !== aim) {
-    if (isFromFunction && !entry.emitted && !entry.shed && (aim === "off" || on === powerOnRequested)) return refuseOverride(intent.machine, want, aim);
+    if (isFromFunction && !entry.emitted && !entry.shed && (aim === "off" || on === powerOnRequested))
+      return refuseOverride(entry, intent.machine, aim);
     return refuse(
       `${personText(by)} requested power ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${aim}`,
     );

@@ -193,19 +193,19 @@ test("a run that waits for its machine can be cancelled, and the holder keeps it
   expect(await worker.runtime.claims.holder("box")).toMatchObject({ run: rig.run(holding, id) });
 });
 
+const slow = toyFunction(({ step }) => step.sleep("rest", "10h"), { timeout: "30m", acts: [] });
+
 test("a run that has used up its time fails at its next step, and says where", async () => {
   const rig = createRig();
-  const slow = { ...patient, timeout: "30m" as const };
   await rig.spawn({ functions: [slow], events: nudgedEvents });
   const id = await rig.send(pressed, { machine: "box" });
   const from = rig.clock.mono();
-  await rig.untilLine(slow, id, 'finished failed: timed out after 30m at "nudge"');
+  await rig.untilLine(slow, id, 'finished failed: timed out after 30m at "rest"');
   expect(rig.clock.mono() - from).toBeGreaterThanOrEqual(30 * 60_000);
 });
 
 test("the working time of a run is kept when its owner changes, and the time between two owners does not count", async () => {
   const rig = createRig();
-  const slow = { ...patient, timeout: "30m" as const };
   const id = await rig.send(pressed, { machine: "box" });
   for (let life = 0; life < 2; life += 1) {
     const { kill } = await rig.spawn({

@@ -16,7 +16,11 @@ const waiting = (more: object = {}, type = "disk-replaced") =>
 async function start(...functions: FunctionSpec[]) {
   const rig = await startRig({ machines: rack, functions: [nodeLost, ...functions] });
   const send = (type: string, more: object = {}) => rig.say(type, { machine, ...more }, { origin: "external" });
-  const result = async (run: string) => [await rig.ended(run), (await rig.lines(run)).at(-1), await rig.runtime.store.log.read("dead", ">")];
+  const result = async (run: string) => [
+    await rig.ended(run),
+    (await rig.lines(run)).at(-1),
+    await rig.runtime.store.log.read("dead", ">"),
+  ];
   return { ...rig, send, result };
 }
 
