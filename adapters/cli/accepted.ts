@@ -57,7 +57,9 @@ export async function showAccepted(
   const atOnce = actsAtOnce(options.type);
   const lines = [
     `${repeated ? "Already known" : "Accepted"}: ${what} (event ${accepted.id})`,
-    ...(runs.length > 0 ? [] : [atOnce ? "It took effect at once" : "No function handles this event, so nothing will happen"]),
+    ...(runs.length > 0
+      ? []
+      : [atOnce ? "It took effect at once" : "No function handles this event, so it only reaches runs that wait for it"]),
     ...runs.map((run) => `Run ${run}; follow it with: lightsout show ${run} --follow`),
     ...waits.map((wait) => paint("yellow", `Waiting: ${wait}`)),
   ];
@@ -117,7 +119,7 @@ export function showPlan(
   const atOnce = actsAtOnce(type);
   shell.show(answer, () =>
     answer.plan.length === 0
-      ? [atOnce ? "It would take effect at once, without starting a run" : "No function handles this event, so nothing would happen"]
+      ? [atOnce ? "It would take effect at once, without starting a run" : "No function handles this event, so no run would start"]
       : answer.plan.flatMap((plan) => planLines(plan, guards)),
   );
   const goes = answer.plan.length === 0 ? atOnce : answer.plan.every(({ stops }) => stops === undefined);

@@ -1,4 +1,4 @@
-import { builtinTypeOf, isAsleep, nodeLost, refuseReserved, scaleUpRequested, type Worker } from "#events";
+import { builtinEvents, builtinTypeOf, isAsleep, nodeLost, refuseReserved, scaleUpRequested, type Worker } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { Handled, ReadinessOf } from "./port.ts";
 
@@ -21,7 +21,7 @@ export const ignored = (why: string): Handled => ({ result: "ignored", why });
 /** Hints are `external` events without an actor, whoever has delivered them. So every guard judges their runs. */
 export function createHintSender(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
   const { ingress, inventory, readinessOf, worker } = options;
-  const { bus, claims, clock, incidents, ledger, settings } = worker.runtime;
+  const { bus, claims, clock, incidents, ledger, settings, specs } = worker.runtime;
 
   /** A needless recovery would not act, but it would claim its machine, and use up the waiting time of a real loss. */
   const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
@@ -41,6 +41,9 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
   const explain = async ({ data: { machine }, since, type: name }: Hint): Promise<Handled | undefined> => {
     const type = builtinTypeOf(bus.known.get(name) ?? { type: name });
     if (typeof machine !== "string" || !inventory.has(machine) || type === scaleUpRequested.type) return undefined;
+    // A site's event that starts no run can only end a wait, which often is about a machine that is off or held.
+    const isOnlyAwaited = !builtinEvents.some((event) => event.type === type) && !specs.some(({ on }) => on.type === name);
+    if (isOnlyAwaited) return undefined;
     const entry = await ledger.of(machine);
     if (isAsleep(entry)) return ignored(`${machine} is asleep`);
     if (entry.want === "off") return ignored(`${machine} is meant to be off`);

@@ -143,7 +143,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     };
     rack.bootFrom(serving.lightsout.bootUrl);
     if (options.drilled) {
-      await recordDrills(serving.lightsout, options.machines ?? servers).catch(async (error: unknown) => {
+      await recordDrills(serving.lightsout, rack, options.machines ?? servers).catch(async (error: unknown) => {
         await serving.close();
         throw error;
       });

@@ -8,6 +8,7 @@ import {
   type NodeHold,
   personText,
   powerOnRequested,
+  shellWord,
   standingOrderCode,
   switchesOn,
 } from "#events";
@@ -68,7 +69,7 @@ function passes(
 function refuseOverride({ by, why }: LedgerEntry, machine: string, aim: string): Answer {
   // The reason for a power-off still matters. The reason for a power-on is usually long gone.
   const order = aim === "on" ? `${personText(by)} requested power off (${why})` : "an operator's last command left it on";
-  const instead = `To do it yourself: lightsout power ${aim} ${machine}`;
+  const instead = `To do it yourself: lightsout power ${shellWord(aim)} ${machine}`;
   return refuse(`${machine} was not powered ${aim}: ${order}, and a function cannot override that. ${instead}`, standingOrderCode);
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { createHintSender } from "#adapters/triggers/hints.ts";
 import { cordon, defineFunction, defineMachineEvent, type FunctionSpec } from "#functions/mod.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { createFakeWorld, testRun } from "#functions/testing/mod.ts";
@@ -32,6 +33,16 @@ test("a run receives an event that starts no function, long after its timeout", 
   await rig.send("disk-replaced", { reason: "bay 3" });
   expect(await rig.result(run)).toEqual(["ok", "finished ok: bay 3", []]);
   expect(rig.runtime.bus.definitions.filter(({ type }) => type === "disk-replaced")).toHaveLength(1);
+});
+
+test("a webhook ends the wait, although the machine is on hold", async () => {
+  const rig = await start(waiting());
+  const run = await rig.send("disk-failed");
+  await rig.say("hold-requested", { scope: "machine", name: machine, reason: "new disk" });
+  await rig.clock.sleep(5000);
+  const send = createHintSender({ worker: rig.worker, inventory: rig.ports.inventory, readinessOf: async () => "true", ingress: "test" });
+  await send({ type: "disk-replaced", data: { machine, reason: "bay 3" }, source: "tickets", id: "1" });
+  expect(await rig.result(run)).toEqual(["ok", "finished ok: bay 3", []]);
 });
 
 test("declared events and cancelOn are known before any run, also if they are defined twice", async () => {
