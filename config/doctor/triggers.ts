@@ -1,4 +1,4 @@
-import { builtinEvents, byName, listed } from "#events";
+import { byName, eventsOf, listed } from "#events";
 import { withSiteFunctions } from "../isolation/loader.ts";
 import type { Config } from "../schema/schema.ts";
 import { remoteEventProblems } from "../schema/triggers.ts";
@@ -9,7 +9,7 @@ import { broken, type Finding, failure, ok, warning } from "./check.ts";
 export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
   if (!config.alertmanager && !config.webhooks) return [];
   const found = await withSiteFunctions(config, async (functions) => {
-    const events = [...byName([...builtinEvents, ...functions.map(({ on }) => on)]).values()];
+    const events = [...byName(eventsOf(functions)).values()];
     return [...triggerProblems(config, events), ...(await remoteEventProblems(config, events))];
   });
   const problems = found.map(({ fix, message, path }) => failure(path.join("."), message, fix));
