@@ -1,11 +1,12 @@
 import { existsSync, type Stats } from "node:fs";
-import { chmod, chown, cp, readdir, stat, writeFile } from "node:fs/promises";
+import { chmod, chown, lstat, readdir, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { isScalar } from "yaml";
 import { Failure } from "#adapters/cli/mod.ts";
 import type { ConfigCopy } from "#adapters/cli/shell.ts";
 import { readTextSync } from "#adapters/files/read.ts";
 import { listed, messageOf } from "#events";
+import { copyTree, isInside, needsOfFunctions } from "./copy-functions.ts";
 import { parseWritten } from "./init/edit.ts";
 import { loadConfig, parseConfig } from "./load.ts";
 import { namedFiles } from "./schema/paths.ts";
@@ -14,8 +15,6 @@ import { type Environment, referredFile } from "./schema/secret.ts";
 
 /** What `ProtectHome` and `PrivateTmp` of the unit hide. */
 const hiddenFolders = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
-
-const isInside = (folder: string, path: string): boolean => path.startsWith(folder + sep);
 
 /**
  * `lightsout config copy`: copies a configuration and its files into the folder of the service, readable for that folder's group. Writes
@@ -40,7 +39,8 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
   ];
 
   const before = new Set(filesOf(config, source));
-  const originals = [...before, resolve(inventory.file)].filter((path) => path !== file && existsSync(path));
+  const needs = needsOfFunctions(config.functions, source);
+  const originals = [...before, ...needs.paths, resolve(inventory.file)].filter((path) => path !== file && existsSync(path));
   const copies = new Map(originals.filter((path) => isInside(source, path)).map((path) => [relative(source, path), path]));
   let text = readTextSync(file, "configuration");
   for (const { keys, path } of loginsOf(config)) {
@@ -49,7 +49,7 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
     text = withValue(text, keys, `./copied.${keys[1]}`);
   }
   const owner = await stat(target);
-  for (const [name, path] of copies) await cp(path, join(target, name), { recursive: true, dereference: true }).catch(failed);
+  for (const [name, path] of copies) await copyTree(path, join(target, name)).catch(failed);
   for (const top of new Set(copies.keys().map((name) => name.split(sep)[0] ?? name))) await share(join(target, top), owner).catch(failed);
 
   const named = filesOf(parseConfig(text, { ...options, file: copy, folder: target }), target);
@@ -66,7 +66,17 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
   await share(copy, owner).catch(failed);
   const { store } = config;
   const files = ["lightsout.yaml", "secrets.env", ...copies.keys()];
-  return { files, ...(store.kind === "embedded" && existsSync(store.path) && { store: store.path }) };
+  const unset = needs.variables.filter((name) => !variablesIn([...references]).includes(name));
+  const outside = needs.paths.filter((path) => !isInside(source, path));
+  const warnings = [
+    ...unset.map((name) => `A function reads process.env.${name}, which was not copied. Add it to secrets in ${copy} and to secrets.env`),
+    ...outside.map((path) => `A function imports from ${path}, which was not copied. Install those packages in the functions folder`),
+  ];
+  return {
+    files,
+    ...(store.kind === "embedded" && existsSync(store.path) && { store: store.path }),
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
 const isHidden = (path: string): boolean => hiddenFolders.some((folder) => isInside(folder, path));
@@ -82,9 +92,12 @@ function withValue(text: string, keys: readonly string[], value: string): string
   return isScalar(node) && node.range ? text.slice(0, node.range[0]) + value + text.slice(node.range[1]) : text;
 }
 
+const variablesIn = (references: readonly string[]): string[] =>
+  references.flatMap((text) => /^\$\{env:(.*)\}$/.exec(text)?.[1]?.trim() ?? []);
+
 /** The variables that the references name, quoted as `EnvironmentFile=` in systemd.exec(5) requires. */
 function environmentFile(references: readonly string[], env: Environment): string {
-  const names = references.flatMap((text) => /^\$\{env:(.*)\}$/.exec(text)?.[1]?.trim() ?? []);
+  const names = variablesIn(references);
   const missing = names.filter((name) => !Object.hasOwn(env, name) || !env[name]);
   if (missing.length > 0)
     throw new Failure("failed", `Missing environment variables: ${listed(missing)}`, {
@@ -95,7 +108,8 @@ function environmentFile(references: readonly string[], env: Environment): strin
 
 /** Gives a file, or a folder with its content, to an owner, and lets the group read it. */
 async function share(path: string, owner: Pick<Stats, "uid" | "gid">): Promise<void> {
-  const found = await stat(path);
+  const found = await lstat(path);
+  if (found.isSymbolicLink()) return;
   await chown(path, owner.uid, owner.gid);
   await chmod(path, found.mode & 0o100 ? 0o750 : 0o640);
   if (found.isDirectory()) for (const name of await readdir(path)) await share(join(path, name), owner);

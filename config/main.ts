@@ -67,6 +67,10 @@ const cli = createCli({
     const { checkFile } = await import("./check/check.ts");
     return checkFile(asked, process.env);
   },
+  async linkFunctions(folder) {
+    const { linkFunctions } = await import("./init/link.ts");
+    return linkFunctions(folder);
+  },
   async copyConfig(asked) {
     const { copyConfig } = await import("./copy.ts");
     return copyConfig(asked, process.env);

@@ -1,11 +1,12 @@
 import type { Provenance } from "./chain.ts";
 import { jsonText } from "./deep-json.ts";
 import { type CloudEvent, type EventDefinition, type Origin, stableId } from "./define-event.ts";
-import { LightsoutError } from "./errors.ts";
+import { explain, LightsoutError } from "./errors.ts";
 import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
 import { isObject, type Json } from "./json.ts";
 import { nearest } from "./nearest.ts";
-import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
+import { createSecrets, type SiteSecrets, unsealedEvent } from "./secrets.ts";
+import { builtinEvents, byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
 import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
@@ -25,7 +26,7 @@ export interface Bus {
   readonly known: ReadonlyMap<string, EventDefinition>;
   /** Stores one event durably. A repetition within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
   publish<Data>(definition: EventDefinition<string, Data>, data: Data, about: EventAbout): Promise<StoredEvent<Data>>;
-  /** Events of one type and key after a position. Unusable events are left out. */
+  /** Events of one type and key after a position, with their secrets. Unusable events are left out. */
   since<Data>(definition: EventDefinition<string, Data>, key: string, after: number): Promise<StoredEvent<Data>[]>;
   /** Calls `onEvent` with every event after `after`. */
   follow(after: number, onEvent: (event: StoredEvent) => void): Promise<Stop>;
@@ -47,7 +48,7 @@ export interface EventAbout {
 }
 
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
-export function createBus(store: EventStore, definitions: readonly EventDefinition[]): Bus {
+export function createBus(store: EventStore, definitions: readonly EventDefinition[], secrets: SiteSecrets = createSecrets()): Bus {
   const known = byName(definitions);
   const { log, signer } = store;
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
@@ -66,9 +67,18 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     if (!definition) return { unusable: `unknown event type "${event.type}"` };
     const tooDeep = whyTooDeep(event.data);
     if (tooDeep) return { unusable: `${event.type}: ${tooDeep}` };
-    const data = upcast(definition, event);
+    const data = event.lsmasked ? upcastSealed(definition, event) : upcast(definition, event);
     if ("unusable" in data) return data;
     return { position: record.seq, received: record.time, event: { ...event, ...ownerOf(known, definition), data: data.data } };
+  };
+  /** A placeholder need not fit the schema. */
+  const upcastSealed = (definition: EventDefinition, event: CloudEvent<unknown>): ReturnType<typeof upcast> => {
+    try {
+      const found = upcast(definition, unsealedEvent(secrets, event));
+      return "unusable" in found ? secrets.mask(found) : { data: secrets.seal(found.data) };
+    } catch (error) {
+      return { unusable: `${event.type}: ${explain(error)}` };
+    }
   };
 
   return {
@@ -80,12 +90,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async publish(definition, data, about) {
       const valid = validData(definition, data);
+      const sealed = builtinEvents.includes(definition as unknown as EventDefinition) ? valid : secrets.seal(valid);
       const event: CloudEvent<typeof valid> = {
         specversion: "1.0",
         id: about.id,
         source: about.source,
         type: definition.type,
-        subject: definition.key(valid),
+        subject: sealed === valid ? definition.key(valid) : secrets.mask(definition.key(valid)),
         datacontenttype: "application/json",
         lsversion: definition.version,
         ...ownerOf(known, definition),
@@ -94,7 +105,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
         ...(about.cause === undefined ? {} : { lscause: about.cause }),
         ...about.provenance,
-        data: valid,
+        ...(sealed !== valid && { lsmasked: true }),
+        data: sealed,
       };
       const at = subject(definition as never, event.subject);
       const written = signedEvent(signer, { subject: at, data: event as unknown as Json });
@@ -104,7 +116,10 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async since<Data>(definition: EventDefinition<string, Data>, key: string, after: number) {
       const records = await log.read("events", subject(definition as never, key), { after });
-      return records.map(read).filter((item): item is StoredEvent<Data> => !("unusable" in item) && isEventOf(definition, item.event));
+      const found = records
+        .map(read)
+        .filter((item): item is StoredEvent<Data> => !("unusable" in item) && isEventOf(definition, item.event));
+      return found.map((item) => (item.event.lsmasked ? { ...item, event: unsealedEvent(secrets, item.event) } : item));
     },
     follow: (after, onEvent) =>
       log.follow("events", ">", after, (record) => {

@@ -104,6 +104,8 @@ export interface CloudEvent<Data = Json> {
   readonly lschain?: string;
   /** How many runs in quick succession have led to this event. */
   readonly lsdepth?: number;
+  /** The data has placeholders instead of secrets. Functions get it with the secrets. */
+  readonly lsmasked?: true;
   readonly data: Data;
 }
 

@@ -133,8 +133,15 @@ export type Fact =
       /** The runs from which `from` had inherited marks. */
       readonly before?: readonly string[];
     }
-  /** `timedOut`: what `step.until` waited for did not happen. */
-  | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number; readonly timedOut?: true }
+  /** `timedOut`: what `step.until` waited for did not happen. `masked`: the result has placeholders instead of secrets. */
+  | {
+      readonly is: "done";
+      readonly step: string;
+      readonly result?: Json;
+      readonly position?: number;
+      readonly timedOut?: true;
+      readonly masked?: true;
+    }
   | {
       readonly is: "failed";
       readonly step: string;

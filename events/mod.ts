@@ -196,6 +196,7 @@ export type { Office, PrecedenceTable } from "./runtime/worker/office.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
+export { createSecrets, minSecretLength, type Secrets, type SiteSecrets } from "./secrets.ts";
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";

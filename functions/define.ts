@@ -23,6 +23,7 @@ import type {
   Json,
   Obligation,
   Rate,
+  Secrets,
 } from "#events";
 import { LightsoutError } from "#events";
 import type { Baselines } from "./baseline/port.ts";
@@ -74,9 +75,14 @@ export interface Ports {
 }
 
 /** The ports as a function gets them: with the names of earlier releases. */
-export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts {}
+export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts, RuntimePorts {}
 
-const everyPort: Readonly<Record<keyof Ports, true>> = {
+/** The ports that the worker provides itself. */
+interface RuntimePorts {
+  readonly secrets: Secrets;
+}
+
+const everyPort: Readonly<Record<keyof (Ports & RuntimePorts), true>> = {
   inventory: true,
   power: true,
   mains: true,
@@ -104,13 +110,16 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   repairs: true,
   capacity: true,
   policy: true,
+  secrets: true,
 };
 
 /** The names that `uses` may list. */
 export const portNames: readonly string[] = Object.keys(everyPort);
 
 /** A run that cannot be replayed, with the ports that its function uses. */
-export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use & keyof Ports> };
+export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & {
+  readonly ports: Pick<Ports & RuntimePorts, Use & keyof (Ports & RuntimePorts)>;
+};
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {

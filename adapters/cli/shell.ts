@@ -30,6 +30,8 @@ export interface CliHooks {
   checkFile?(asked: { readonly config: string; readonly machine?: string }): Promise<FileCheck>;
   /** Copies a configuration with its files and secrets into the folder of a service. */
   copyConfig?(asked: { readonly config: string; readonly folder: string }): Promise<ConfigCopy>;
+  /** Links this installation into a functions folder. `linked` is false if npm has already installed it there. */
+  linkFunctions?(folder: string): Promise<{ readonly linked: boolean }>;
   /** Saves what a machine's BMC answers to reads. */
   record?(options: RecordOptions): Promise<RecordResult>;
   /** Creates a first configuration from what BMCs report. */
@@ -112,6 +114,8 @@ export interface ConfigCopy {
   readonly files: readonly string[];
   /** A store that exists beside the original, and was not copied. */
   readonly store?: string;
+  /** What the functions use and the service will lack. */
+  readonly warnings?: readonly string[];
 }
 
 export interface RecordOptions extends Pick<RecordingOptions, "onProgress"> {

@@ -53,6 +53,7 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
     ok("trust", trustOf(config)),
     ...(await findings("files", withinMs, async () => checkFiles(loaded))),
     ...(await findings("functions", withinMs, () => checkFunctions(config))),
+    ...(config.secrets ? [ok("secrets", `functions can read ${listed(Object.keys(config.secrets)) || "none"}`)] : []),
     checkStop(stopFile(config)() ?? config.stopFile),
   ];
 }

@@ -1,10 +1,10 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { NewFunction } from "#adapters/cli/shell.ts";
 import { builtinEvents, explain, LightsoutError } from "#events";
 import { packageFolder } from "../package-folder.ts";
 import { loadFunctions } from "../wire/functions.ts";
+import { linkFunctions } from "./link.ts";
 
 /** The recipe that a new function starts from. */
 const template = "nic-stuck";
@@ -21,10 +21,12 @@ export async function newFunction({ folder, name }: { readonly folder: string; r
     writeFileSync(to, source.replaceAll(template, name), { flag: "wx", mode: 0o644 });
   };
   try {
-    prepareFolder(folder);
+    mkdirSync(folder, { recursive: true, mode: 0o755 });
+    linkFunctions(folder);
     copy(".ts", file);
     copy(".test.ts", test);
   } catch (cause) {
+    if (cause instanceof LightsoutError) throw cause;
     const hint = "Specify a writable folder with --folder";
     throw new LightsoutError("LO_FUNCTION", `Cannot write the function to ${folder}: ${explain(cause)}`, { hint, cause });
   }
@@ -40,15 +42,4 @@ async function checkName(name: string): Promise<void> {
   const builtin = await loadFunctions(undefined);
   if (builtin.some(({ id }) => id === name) || builtinEvents.some(({ type }) => type === name))
     throw new LightsoutError("LO_FUNCTION", `${name} is the name of a built-in function or event`, { hint: "Choose another name" });
-}
-
-/** Lets `node --test` and editors find `lightsout` without an installation. */
-function prepareFolder(folder: string): void {
-  mkdirSync(folder, { recursive: true, mode: 0o755 });
-  // In a folder with other files, a package.json could change how those are loaded.
-  if (readdirSync(folder).length === 0) writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n', { mode: 0o644 });
-  const searched = createRequire(resolve(folder, "function.ts")).resolve.paths("lightsout") ?? [];
-  if (searched.some((modules) => resolve(folder).startsWith(resolve(modules, "..")) && existsSync(join(modules, "lightsout")))) return;
-  mkdirSync(join(folder, "node_modules"), { recursive: true, mode: 0o755 });
-  symlinkSync(packageFolder, join(folder, "node_modules/lightsout"), "junction");
 }

@@ -1,13 +1,14 @@
 import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, whole } from "#adapters/quantities.ts";
-import { choice, path, Refused, section, text, value, word } from "#adapters/values.ts";
+import { choice, path, Refused, type Secret, section, text, value, word } from "#adapters/values.ts";
 import { builtinEvents, type Duration, present } from "#events";
 import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";
 import { type ColumnNames, columns } from "./csv-columns.ts";
 import { findings } from "./findings.ts";
+import { checkSecrets, functionSecrets } from "./function-secrets.ts";
 import { nvsentinel } from "./gpu-faults.ts";
 import { guards } from "./guards.ts";
 import { http } from "./http.ts";
@@ -103,6 +104,7 @@ export const writtenConfig = section({
     .describe("The machines: a map by name, a list, or the path to a CSV file whose columns are machine keys."),
   columns: columns.optional().describe("For a CSV file: maps each column name to a machine key, or to ignore."),
   functions: path.optional().describe("Folder with your custom functions."),
+  secrets: functionSecrets.optional().describe("References to secrets that your functions read with ports.secrets, by name."),
   stopFile: path.prefault("./STOP").describe("While this file exists, Lightsout takes no action on any machine."),
 });
 
@@ -144,6 +146,8 @@ export interface Config extends Policies, TriggersConfig {
   readonly timezone: string;
   /** The folder with the user's own functions. */
   readonly functions?: string;
+  /** The secrets of those functions, by name. */
+  readonly secrets?: Readonly<Record<string, Secret>> | undefined;
   /** While this file exists no act is performed. */
   readonly stopFile: string;
   /** A second STOP file next to the configuration, which people may create too. Only set if `stopFile` is in another folder. */
@@ -202,6 +206,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       const near = nearest(pool, used, 1)[0];
       report(["pools", pool], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove the pool, or assign a machine to it");
     }
+    checkSecrets(rest, machines, report);
     checkNatsBlock(rest, report);
     checkPeople(rest.people, rest.notify, report);
     if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);

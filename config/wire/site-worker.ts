@@ -41,6 +41,7 @@ import { withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
 import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
+import { siteSecrets } from "../schema/function-secrets.ts";
 import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
@@ -96,7 +97,7 @@ export function createSiteWorker(
   const { site } = config;
   const functions = withBudgets(options.functions, config);
   const rules = { precedence: createPrecedence(functions), check: knownNames(options.inventory) };
-  const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
+  const base = createWorkerBase({ site, store, clock, functions, secrets: siteSecrets(config), ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;
   const { picture, settings } = runtime;
   const now = () => clock.now();

@@ -6,6 +6,7 @@ import type { Entry, Fact, Journal } from "../journal.ts";
 import type { LocalProblems } from "../local-problems.ts";
 import type { RunOutcome } from "../outcome.ts";
 import type { Restored } from "../restored.ts";
+import type { SiteSecrets } from "../secrets.ts";
 import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
@@ -23,6 +24,7 @@ export interface BaseContext extends FleetRecords {
   readonly localProblems: LocalProblems;
   readonly specs: readonly FunctionSpec[];
   readonly precedence: Precedence;
+  readonly secrets: SiteSecrets;
 }
 
 /** Shared by all parts of one worker. A function that needs only a few of these fields takes them with `Pick`. */

@@ -3,6 +3,7 @@ import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard } from "../runtime/function.ts";
 import type { Office } from "../runtime/worker/office.ts";
 import { createWorker, type Worker } from "../runtime/worker/worker.ts";
+import { createSecrets } from "../secrets.ts";
 import type { EventStore } from "../store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 import { createIncarnation, type Incarnation, type Point } from "./incarnation.ts";
@@ -18,6 +19,8 @@ export interface Scenario<World> {
   readonly ports: (world: World, clock: FakeClock) => Readonly<Record<string, unknown>>;
   readonly guards?: (runtime: Office, world: World) => readonly Guard[];
   readonly data: unknown;
+  /** The values for `ports.secrets`, by name. */
+  readonly secrets?: Readonly<Record<string, string>>;
   /** The person who has sent the event. Default: nobody. */
   readonly actor?: string;
   /** Other functions that the workers run, such as those that the tested function hands work to. */
@@ -94,6 +97,7 @@ async function runHistory<World>(
   const root = time.clock();
   const store = (await scenario.store?.(root)) ?? createMemoryStore({ clock: root });
   const world = scenario.world(root, store);
+  const secrets = createSecrets(scenario.secrets);
   const incarnations: Incarnation[] = [];
 
   const spawn = async (first: boolean): Promise<Worker> => {
@@ -114,7 +118,8 @@ async function runHistory<World>(
       store: incarnation.store,
       clock,
       functions: [spec, ...(scenario.others ?? [])],
-      ports: incarnation.ports,
+      ports: { ...incarnation.ports, ...(scenario.secrets && { secrets: secrets.port }) },
+      secrets,
       guards: ({ runtime }) => scenario.guards?.(runtime, world) ?? [],
     });
     // A worker that is killed during its start never finishes starting, so the scenario goes on without waiting for it.
@@ -122,7 +127,7 @@ async function runHistory<World>(
     return worker;
   };
 
-  const witness = createWorker({ site: "test", store, clock: root, functions: [], ports: {}, guards: () => [] });
+  const witness = createWorker({ site: "test", store, clock: root, functions: [], ports: {}, secrets, guards: () => [] });
   const event = { id: "event-1", source: "test", ...(scenario.actor !== undefined && { actor: scenario.actor }) };
   await witness.runtime.bus.publish(spec.on, scenario.data, event);
   const run = runIdOf("test", spec.id, event.source, event.id);

@@ -6,6 +6,7 @@ import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
 import { isParked } from "../runtime/run/execute.ts";
 import type { Office, PrecedenceTable } from "../runtime/worker/office.ts";
 import { createWorker, type Worker } from "../runtime/worker/worker.ts";
+import { createSecrets } from "../secrets.ts";
 import type { EventStore } from "../store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 
@@ -13,6 +14,8 @@ export interface TestRunOptions {
   /** The event's data; it must match the schema of the function's event. */
   readonly data: unknown;
   readonly ports: Readonly<Record<string, unknown>> | ((clock: FakeClock) => Readonly<Record<string, unknown>>);
+  /** The values for `ports.secrets`, by name. They are masked as on a site. */
+  readonly secrets?: Readonly<Record<string, string>>;
   /** Default none: every act is allowed. */
   readonly guards?: readonly Guard[] | ((runtime: Office) => readonly Guard[]);
   readonly precedence?: Precedence | PrecedenceTable;
@@ -56,6 +59,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   const store = options.store ?? createMemoryStore({ clock });
   const ports = typeof options.ports === "function" ? options.ports(clock) : options.ports;
   const { guards = [] } = options;
+  const secrets = createSecrets(options.secrets);
   const messages: string[] = [];
   const worker = createWorker({
     site: "test",
@@ -66,7 +70,8 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
       messages.push(text);
       return "queued";
     },
-    ports,
+    ports: { ...ports, ...(options.secrets && { secrets: secrets.port }) },
+    secrets,
     guards: ({ runtime }) => (typeof guards === "function" ? guards(runtime) : guards),
     replay: options.replay ?? true,
     ...(options.precedence ? { precedence: options.precedence } : {}),

@@ -5,11 +5,20 @@ interface StoredDeadLetter {
   readonly reason: string;
   readonly function?: string;
   readonly run?: string;
-  readonly event: { readonly type?: string; readonly id?: string; readonly lsowner?: string; readonly data?: unknown };
+  readonly event: {
+    readonly type?: string;
+    readonly id?: string;
+    readonly lsowner?: string;
+    readonly lsmasked?: true;
+    readonly data?: unknown;
+  };
 }
 
 /** Reads the dead letters: events that could not be used or whose run failed, with the reason. */
-export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "store">): Pick<OperatorApi, "dead" | "deadEvent"> {
+export function createDeadLetters({
+  secrets,
+  store: { log },
+}: Pick<RuntimeContext, "secrets" | "store">): Pick<OperatorApi, "dead" | "deadEvent"> {
   const shown = (record: LogRecord): DeadLetter => {
     const damaged: StoredDeadLetter = { reason: "this dead letter is damaged", event: {} };
     const { reason, function: functionId, run, event } = isObject(record.data) ? (record.data as unknown as StoredDeadLetter) : damaged;
@@ -36,7 +45,8 @@ export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "stor
         throw new LightsoutError("LO_DEAD_UNUSABLE", `dead letter ${seq} holds no event envelope: it cannot be replayed`);
       }
       const meant = event.lsowner === "lightsout" ? { isByName: false } : {};
-      return { type: event.type, data: event.data, ...meant, ...(event.id === undefined ? {} : { cause: event.id }) };
+      const data = event.lsmasked ? secrets.unseal(event.data) : event.data;
+      return { type: event.type, data, ...meant, ...(event.id === undefined ? {} : { cause: event.id }) };
     },
   };
 }
@@ -48,7 +58,7 @@ const maxRefusedPerDay = 100;
  * Stores refused events as dead letters, and logs them. Anybody can send such events, so subject and reason are shortened, and a worker
  * stores no more than 100 a day.
  */
-export function keepRefused({ clock, store }: Pick<RuntimeContext, "clock" | "store">, log: Pick<RuntimeLog, "note">) {
+export function keepRefused({ clock, secrets, store }: Pick<RuntimeContext, "clock" | "secrets" | "store">, log: Pick<RuntimeLog, "note">) {
   let since = Number.NEGATIVE_INFINITY;
   let refused = 0;
   return (subject: string, why: string, body: string): void => {
@@ -66,10 +76,10 @@ export function keepRefused({ clock, store }: Pick<RuntimeContext, "clock" | "st
       );
       return;
     }
-    const [about, reason] = [subject.slice(0, 256), why.slice(0, 1024)];
+    const [about, reason] = [subject.slice(0, 256), secrets.mask(why).slice(0, 1024)];
     log.note("warn", `${about}: refused: ${reason}`);
     store.log
-      .append("dead", "door", { reason, event: { subject: about, body } })
+      .append("dead", "door", { reason, event: { subject: about, body: secrets.mask(body) } })
       .catch((error: unknown) => log.note("error", `a refused event could not be stored: ${explain(error)}`));
   };
 }

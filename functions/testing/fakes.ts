@@ -1,7 +1,7 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
-import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
+import { type Clock, createMemoryStore, createSecrets, type Duration, LightsoutError, UnsupportedError } from "#events";
 import { createBaselines } from "../baseline/baselines.ts";
 import { type OldFakeWorld, oldFakesOf, withOldRoom } from "../compat/deprecated.ts";
 import type { GivenPorts, Ports } from "../define.ts";
@@ -249,8 +249,10 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     kubeconfig,
     cni,
   };
+  const old = oldFakesOf({ api, ports, reasons: restrictions.reasons }, clock);
   return {
-    ...oldFakesOf({ api, ports, reasons: restrictions.reasons }, clock),
+    ...old,
+    ports: Object.assign(old.ports, { secrets: createSecrets().port }),
     ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni, workloads },
     machine: find,
     machines: () => machines,

@@ -11,7 +11,7 @@ const withPassword = (reference: string) =>
 function site(text: string) {
   const config = newFile(text);
   const folder = dirname(newFile());
-  const env = { HOME: dirname(newFile()) };
+  const env: Record<string, string> = { HOME: dirname(newFile()) };
   const write = (path: string, content: string) => {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content, { mode: 0o600 });
@@ -19,7 +19,8 @@ function site(text: string) {
   write(join(dirname(config), "machines.csv"), "name,bmc.address\na,127.0.0.1\n");
   for (const name of ["secrets/a", "unrelated", "lightsout.db"]) write(join(dirname(config), name), "secret");
   for (const name of [".kube/config", ".talos/config"]) write(join(env.HOME, name), name);
-  return { copy: () => copyConfig({ config, folder }, env), at: (name: string) => join(folder, name) };
+  const add = (name: string, content: string) => write(join(dirname(config), name), content);
+  return { add, env, copy: () => copyConfig({ config, folder }, env), at: (name: string) => join(folder, name) };
 }
 
 test("only the named files are copied, logins leave the home folder, and a second copy overwrites nothing", async () => {
@@ -43,4 +44,21 @@ test.for([
   const { at, copy } = site(withPassword(reference));
   await expect(copy()).rejects.toThrow(message);
   expect(existsSync(at("lightsout.yaml"))).toBe(false);
+});
+
+test("the secrets of functions and packages in the parent folder are copied, and other variables are named", async () => {
+  const secrets = `secrets: { a: "\${file:secrets/a}", b: "\${env:TOKEN}" }\nfunctions: ./own\n`;
+  const { add, at, copy, env } = site(secrets + withPassword("file:secrets/a"));
+  env.TOKEN = "t0ken-value";
+  add("package.json", '{ "type": "module" }');
+  add("node_modules/@site/tickets/index.js", "");
+  add("node_modules/lightsout/package.json", "{}");
+  add("own/a.ts", 'import "@site/tickets"; import "./shared/b.ts"; process.env.TOKEN; process.env["ONE"];');
+  add("own/shared/b.ts", 'const { TWO, THREE: three = "3" } = process.env; const url = process.env.FOUR;');
+  add("own/a.test.ts", "process.env.ONLY_IN_TESTS");
+  const { warnings } = await copy();
+  expect(warnings.map((text) => /env\.(\w+)/.exec(text)[1])).toEqual(["ONE", "TWO", "THREE", "FOUR"]);
+  expect(readFileSync(at("secrets.env"), "utf8")).toBe('TOKEN="t0ken-value"\n');
+  const copied = ["secrets/a", "package.json", "node_modules/@site/tickets/index.js", "node_modules/lightsout"];
+  expect(copied.map((name) => existsSync(at(name)))).toEqual([true, true, true, false]);
 });

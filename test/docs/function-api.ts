@@ -15,7 +15,7 @@ const calls = {
   testing: ["testRun", "crashEverywhere", "createFakeWorld", "createFakeTime"],
 };
 const options = ["FunctionOptions", "ScheduleOptions", "CommandOptions", "RestartOptions", "NotifyOptions", "RunOptions"];
-const commonPorts = ["inventory", "cluster", "power", "talos"];
+const commonPorts = ["inventory", "cluster", "power", "talos", "secrets"];
 
 /** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */
 export function functionApi(): Record<string, string> {

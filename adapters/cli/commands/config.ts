@@ -109,6 +109,7 @@ function addCopy(parent: Command, shell: Shell): void {
           ...(copy.store === undefined
             ? []
             : [`The store ${copy.store} was not copied. To keep its holds and drills, see docs/getting-started/install.md`]),
+          ...(copy.warnings ?? []).map((warning) => `Warning: ${warning}`),
         ]);
         return "ok";
       }),

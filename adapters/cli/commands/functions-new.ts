@@ -3,7 +3,7 @@ import { shellWord } from "#plain";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 
-/** `functions new`: writes a function and its test, and prints how to run them. */
+/** `functions new`: writes a function and its test, and prints how to run them. `functions link` only prepares the folder. */
 export function functionsNewCommand(functions: Command, shell: Shell): void {
   functions
     .command("new")
@@ -21,6 +21,19 @@ export function functionsNewCommand(functions: Command, shell: Shell): void {
           `Run it in the lab:  lightsout demo --functions ${shellWord(folder)}`,
           `Then trigger it:    lightsout emit ${name} machine=worker-01`,
         ]);
+        return "ok";
+      }),
+    );
+  functions
+    .command("link")
+    .description("link this installation into your functions folder, for tests and editors")
+    .option("--folder <folder>", "the folder of your functions", "own")
+    .action(
+      shell.action(async ({ folder }: { folder: string }) => {
+        if (!shell.hooks.linkFunctions)
+          throw new Failure("failed", "This program cannot link files", { hint: "Use the lightsout command" });
+        const result = await shell.hooks.linkFunctions(folder);
+        shell.show(result, () => [result.linked ? `Linked Lightsout into ${folder}` : `Lightsout is already installed for ${folder}`]);
         return "ok";
       }),
     );

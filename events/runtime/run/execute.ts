@@ -8,6 +8,7 @@ import { replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
+import { unsealedEvent } from "../../secrets.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { stepTitle } from "../../step-titles.ts";
 import { elapsedBetween } from "../../uptime.ts";
@@ -108,7 +109,11 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
 
 const callHandler: Steps = async ({ runtime, spec, event, control }, step) => {
   // A copy, because the guards decide by the envelope.
-  const summary = await spec.handler({ event: { ...event }, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+  const summary = await spec.handler({
+    event: unsealedEvent(runtime.secrets, event),
+    step,
+    ports: portsOf(runtime, spec),
+  } as unknown as HandlerContext);
   return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
 };
 

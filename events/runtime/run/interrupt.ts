@@ -15,6 +15,7 @@ import {
 import { type Entry, type InterruptionCause, sourceOfRun } from "../../journal.ts";
 import { inheritedRuns, openObligations } from "../../journal-queries.ts";
 import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs.ts";
+import { unsealedEvent } from "../../secrets.ts";
 import { stepTitle } from "../../step-titles.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
@@ -128,7 +129,7 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   const { control, event, journal, name, runtime, spec } = context;
   const { entries } = journal;
   const run: Interrupted = {
-    ...{ spec, event: { ...event }, step, machine: name.key, ports: runtime.ports as never },
+    ...{ spec, event: unsealedEvent(runtime.secrets, event), step, machine: name.key, ports: runtime.ports as never },
     acts: pastActs(entries).filter((act) => isPast(entries, act)),
     entries: sinceBeginning(entries.slice(0, entries.length - replayable(entries).length)),
     children: (which) => childrenOf(context, which),

@@ -11,6 +11,7 @@ import { switchesOn } from "../permit.ts";
 import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
+import { secretsOf } from "./masking.ts";
 import { parseRestart, restartRequest } from "./restart.ts";
 
 export interface PlannedStep extends Partial<StepTitle> {
@@ -43,7 +44,7 @@ export interface Plan {
 export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Promise<Plan[]> {
   const definition = definitionOf(runtime.bus.known, incoming);
   const specs = runtime.specs.filter((spec) => spec.on === definition);
-  return Promise.all(specs.map((spec) => planFunction(runtime, spec, incoming)));
+  return Promise.all(specs.map(async (spec) => secretsOf(runtime, spec).mask(await planFunction(runtime, spec, incoming))));
 }
 
 async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming): Promise<Plan> {

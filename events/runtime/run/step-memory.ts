@@ -51,8 +51,10 @@ export function createStepMemory(context: RunContext): StepMemory {
   let over: StepMemory["over"];
   const entriesOf = indexSteps(journal);
   // Notes belong to the order, and cannot be read again later.
-  const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) =>
-    entriesOf(name, isLasting).find((entry) => entry.is === "done");
+  const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) => {
+    const found = entriesOf(name, isLasting).find((entry) => entry.is === "done");
+    return found?.masked ? { ...found, result: runtime.secrets.unseal(found.result ?? null) } : found;
+  };
   let caught: { readonly step: string; readonly error: RefusedError } | undefined;
   /**
    * A handler that catches a refusal takes another path, for example to remove its cordon. So the refusal is journaled before the next step,

@@ -16,6 +16,7 @@ import { takeEffect } from "../take-effect.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
+import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import { parseRestart, restartStep } from "./restart.ts";
@@ -172,7 +173,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         await memory.record(name, undefined);
       }),
   };
-  return step;
+  return withMaskedArguments(step, context);
 }
 
 /** Records a mark before it is set. The guards are asked first, because a machine with trust `observe` must not even be cordoned. */

@@ -8,6 +8,7 @@ import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
+import { maskFact, secretsOf } from "../run/masking.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import { createIndexWriter, type IndexWriter } from "./run-index.ts";
 
@@ -181,9 +182,11 @@ function activeRunOf(
   const name = { run, function: spec.id, key: started.key };
   const writer = { store, clock, worker: runtime.worker(), signal: control.signal, givesUp: () => control.stopping };
   const journal = createJournal({ ...writer, run, subject, entries, last });
+  const secrets = secretsOf(runtime, spec);
   const watched: Journal = {
     ...journal,
-    async append(fact) {
+    async append(given) {
+      const fact = maskFact(secrets, given);
       const stored = await journal.append(fact);
       runtime.log.fact(name, withTitle(spec, fact, entries));
       return stored;
@@ -195,5 +198,6 @@ function activeRunOf(
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });
-  return { context: { ...base, show }, decisions: [], executing: undefined, flushed, listed };
+  const showMasked: typeof show = (state) => show({ ...state, reason: secrets.mask(state.reason) });
+  return { context: { ...base, show: showMasked }, decisions: [], executing: undefined, flushed, listed };
 }

@@ -10,6 +10,7 @@ import { createLocalProblems, withLocalProblems } from "../../local-problems.ts"
 import { parseRate } from "../../reservations.ts";
 import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
+import { createSecrets, type SiteSecrets } from "../../secrets.ts";
 import { builtinEvents } from "../../shadowing.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
@@ -43,6 +44,8 @@ export interface BaseOptions {
    * need. It must change nothing and must not throw. The run may never start, or start on another worker.
    */
   readonly prepare?: Prepare;
+  /** Given to functions as the port `secrets`, and masked in what they store. Default none. */
+  readonly secrets?: SiteSecrets;
 }
 
 export interface WorkerOptions {
@@ -107,7 +110,7 @@ const longestWindow = (functions: readonly FunctionSpec[]): number => {
 
 /** Creates the first part of a worker. `createWorkerOn` adds the rest. */
 export function createWorkerBase(options: BaseOptions): WorkerBase {
-  const { store, clock, site, functions, check, precedence = {}, prepare } = options;
+  const { store, clock, site, functions, check, precedence = {}, prepare, secrets = createSecrets() } = options;
   const events = [...builtinEvents, ...(options.events ?? []), ...functions.map((spec) => spec.on)];
   const records = recordsIn(store, clock, longestWindow(functions));
   const localProblems = createLocalProblems(clock);
@@ -115,12 +118,13 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
     site,
     store,
     clock,
-    bus: createBus(store, [...new Set(events)]),
+    bus: createBus(store, [...new Set(events)], secrets),
     picture: createFleetPicture(store, clock),
     ...records,
     localProblems,
     attention: withLocalProblems(records.attention, localProblems, clock),
     specs: functions,
+    secrets,
     precedence: typeof precedence === "function" ? precedence : precedenceOf(precedence),
   };
   return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
@@ -131,13 +135,17 @@ export const createWorker = (options: BaseOptions & WorkerOptions): Worker => cr
 
 /** Creates the worker of a base. It is not started. */
 export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker {
-  const { store, clock } = base.runtime;
-  const { log = silent, leases = leaseTimes } = options;
+  const { store, clock, secrets } = base.runtime;
+  const { log: output = silent, leases = leaseTimes } = options;
+  const log: RuntimeLog = {
+    fact: (run, fact) => output.fact(run, fact),
+    note: (level, message, ...about) => output.note(level, secrets.mask(message), ...about),
+  };
   const lease = createWorkerLease({ store, clock, times: leases, log, machines: options.machines });
   let restored: Restored | undefined;
   const shared: GuardSources["runtime"] = {
     ...base.runtime,
-    ports: options.ports,
+    ports: { secrets: secrets.port, ...options.ports },
     makeSafe: options.makeSafe ?? leaveToPeople,
     planActs: options.planActs,
     explainOutage: options.explainOutage,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createMemoryStore } from "#events";
+import { createMemoryStore, createSecrets } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createDeadLetters, keepRefused } from "#functions/operator/dead-letters.ts";
 
@@ -9,8 +9,9 @@ function runtime() {
   const clock = createFakeTime().clock();
   const store = createMemoryStore({ clock });
   const notes: string[] = [];
-  const refuse = keepRefused({ clock, store }, { note: (_, message) => notes.push(message) });
-  return { clock, store, notes, refuse, letters: createDeadLetters({ store }) };
+  const secrets = createSecrets({ token: "t0ken-value" });
+  const refuse = keepRefused({ clock, secrets, store }, { note: (_, message) => notes.push(message) });
+  return { clock, store, notes, refuse, letters: createDeadLetters({ secrets, store }) };
 }
 
 test("dead letters are listed page by page, the newest first, and only those of the page are read", async () => {
@@ -71,4 +72,14 @@ test("a sender of refused messages cannot fill the store or the log: 100 shorten
     reason: "no event is called make-coffee",
     event: { subject: "lightsout.lab.in.make-coffee", body: "{}" },
   });
+});
+
+test("a dead letter shows no secret, and its event is sent again with the secret", async () => {
+  const { letters, refuse, store } = runtime();
+  const event = { type: "posted", lsmasked: true, data: { key: "‹secret:token›" } };
+  await store.log.append("dead", "posted", { reason: "failed", event });
+  expect((await letters.deadEvent(1)).data).toEqual({ key: "t0ken-value" });
+  refuse("posted", "t0ken-value is no number", '{"key":"t0ken-value"}');
+  await expect.poll(async () => (await letters.dead({ limit: 5 })).dead).toHaveLength(2);
+  expect(JSON.stringify(await letters.dead({ limit: 5 }))).not.toContain("t0ken-value");
 });

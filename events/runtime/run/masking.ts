@@ -1,0 +1,71 @@
+// Keeps secrets out of what a run stores: at the arguments of its steps, and at its journal. Lists, logs and events are derived from these.
+import type { EventDefinition } from "../../define-event.ts";
+import { TerminalError } from "../../errors.ts";
+import type { Fact } from "../../journal.ts";
+import { isPlain } from "../../json.ts";
+import { createSecrets, type SiteSecrets } from "../../secrets.ts";
+import { builtinEvents } from "../../shadowing.ts";
+import type { BaseContext, RunContext } from "../context.ts";
+import type { FunctionSpec } from "../function.ts";
+import type { FunctionStep } from "../function-step.ts";
+
+const none = createSecrets();
+
+/** The secrets that a function may come across. A built-in function has none, and guards read its results as they are stored. */
+export const secretsOf = ({ secrets }: Pick<BaseContext, "secrets">, { own, uses }: FunctionSpec): SiteSecrets =>
+  own || uses.includes("secrets") ? secrets : none;
+
+/** The fields of journal entries and of step options that people read. The runtime decides by the others. */
+const shownFields = ["ask", "before", "error", "note", "plan", "reason", "seen", "undo"];
+
+function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields): Fields {
+  let masked = fields;
+  for (const key of shownFields) {
+    const value: unknown = Reflect.get(fields, key);
+    const shown = secrets.mask(value);
+    if (shown !== value) masked = { ...masked, [key]: shown };
+  }
+  return masked;
+}
+
+/** A journal entry as it is stored. */
+export function maskFact(secrets: SiteSecrets, fact: Fact): Fact {
+  if (fact.is === "obliged") return { ...fact, obligation: maskFields(secrets, fact.obligation) };
+  if (fact.is === "finished" && fact.result) return { ...maskFields(secrets, fact), result: secrets.mask(fact.result) };
+  if (fact.is !== "done" || fact.result === undefined) return maskFields(secrets, fact);
+  const result = secrets.seal(fact.result);
+  return result === fact.result ? fact : { ...fact, result, masked: true };
+}
+
+/** Steps that change no machine. The name of any other step must not depend on a secret, or a rotation could repeat it. */
+const repeatable = ["approve", "emit", "notify", "read", "run", "sleep", "until", "waitFor"];
+/** These take no name. */
+const unnamed = ["approved", "endsAs", "left"];
+
+/** The same steps, with the secrets in their names, texts and options masked. */
+export function withMaskedArguments(step: FunctionStep, { journal, runtime, spec }: RunContext): FunctionStep {
+  const secrets = secretsOf(runtime, spec);
+  if (secrets === none) return step;
+  const maskName = (kind: string, name: string): string => {
+    const masked = secrets.mask(name);
+    // A step that began before its secret was configured keeps its name.
+    if (masked === name || journal.entries.some((entry) => "step" in entry && entry.step.startsWith(name))) return name;
+    if (repeatable.includes(kind)) return masked;
+    throw new TerminalError(`The name of step "${masked}" contains a secret`, { hint: "Rename the step" });
+  };
+  const maskArgument = (given: unknown): unknown => {
+    if (typeof given === "string") return secrets.mask(given);
+    return isPlain(given) ? maskFields(secrets, given) : given;
+  };
+  const maskRest = (kind: string, rest: readonly unknown[]): readonly unknown[] => {
+    if (kind !== "emit") return rest.map(maskArgument);
+    // The bus seals the data of a site's own events.
+    return builtinEvents.includes(rest[0] as EventDefinition) ? [rest[0], secrets.mask(rest[1])] : rest;
+  };
+  const members = Object.entries(step).map(([kind, member]) => {
+    if (typeof member !== "function") return [kind, member];
+    if (unnamed.includes(kind)) return [kind, (...given: unknown[]) => member(...given.map(maskArgument))];
+    return [kind, async (name: string, ...rest: unknown[]) => await member(maskName(kind, name), ...maskRest(kind, rest))];
+  });
+  return Object.fromEntries(members);
+}
