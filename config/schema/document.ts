@@ -78,7 +78,7 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
 function mistakeOf({ code, pos: [offset] }: YAMLError, text: string): Mistake {
   const end = text.indexOf("\n", offset);
   const line = text.slice(text.lastIndexOf("\n", offset - 1) + 1, end < 0 ? undefined : end);
-  const bare = /\$\{(env|file):/.test(line) && !/["']\$\{/.test(line);
+  const bare = code !== "TAB_AS_INDENT" && /\$\{(env|file):/.test(line) && !/["']\$\{/.test(line);
   return { offset, ...explainSyntax(code), ...(bare && { fix: `Inside { } a reference needs quotes: "\${env:NAME}"` }) };
 }
 

@@ -23,6 +23,7 @@ test.for([
   [`{ a: "\${env:SHORT}" }`, "too short to be masked"],
   [`{ a: "\${env:NAME}" }`, "part of a machine's name"],
   [`{ "a:b": "\${env:GOOD}" }`, "a:b"],
+  [`\n\ta: \${env:GOOD}`, /tab is used.*\n(?!.*needs quotes)/],
 ])("secrets: %s is refused", ([secrets, why]) => {
   const env = { SHORT: "Zq81", NAME: "worker", GOOD: "good-Zq81" };
   const parse = () => parseConfig(`${machines}secrets: ${secrets}\n`, { env, file: "lightsout.yaml", folder: "/" });
