@@ -24,7 +24,7 @@ const options = [
   "NotifyOptions",
   "RunOptions",
 ];
-const commonPorts = ["inventory", "cluster", "power", "talos"];
+const commonPorts = ["inventory", "cluster", "power", "talos", "secrets"];
 
 /** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */
 export function functionApi(): Record<string, string> {

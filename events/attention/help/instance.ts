@@ -18,7 +18,8 @@ export const instanceHelp = {
     ],
   },
   "function-fault": {
-    meaning: "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    meaning:
+      "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
     causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
     steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
   },

@@ -8,6 +8,7 @@ import { crashedStep, replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
+import { unsealedEvent } from "../../secrets.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { stepTitle } from "../../step-titles.ts";
 import { elapsedBetween } from "../../uptime.ts";
@@ -125,9 +126,10 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
 }
 
 const callHandler: Steps = async (context, step) => {
-  const { spec, event, control } = context;
+  const { control, runtime, spec } = context;
   // A copy, because the guards decide by the envelope.
-  const summary = await spec.handler({ event: { ...event }, step, ports: watchedPorts(context) } as unknown as HandlerContext);
+  const event = unsealedEvent(runtime.secrets, context.event);
+  const summary = await spec.handler({ event, step, ports: watchedPorts(context) } as unknown as HandlerContext);
   return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
 };
 

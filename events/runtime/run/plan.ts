@@ -14,6 +14,7 @@ import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
 import { machineSteps } from "./machine-requests.ts";
+import { secretsOf } from "./masking.ts";
 import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 
 export interface PlannedStep extends Partial<StepTitle> {
@@ -46,7 +47,7 @@ export interface Plan {
 export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Promise<Plan[]> {
   const definition = definitionOf(runtime.bus.known, incoming);
   const specs = runtime.specs.filter((spec) => spec.on === definition);
-  return Promise.all(specs.map((spec) => planFunction(runtime, spec, incoming)));
+  return Promise.all(specs.map(async (spec) => secretsOf(runtime, spec).mask(await planFunction(runtime, spec, incoming))));
 }
 
 /** @param lschain the functions that would request this run */

@@ -15,6 +15,7 @@ import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { emitEvent } from "./emit.ts";
+import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import { childSteps } from "./restart.ts";
@@ -174,7 +175,7 @@ export function createStep(memory: StepMemory): FunctionStep {
       }),
   };
   if (context.spec.own) supervise(step, memory);
-  return step;
+  return withMaskedArguments(step, context);
 }
 
 /** `where` is awaited, like every callback of site code, because that code may be in another process. */
