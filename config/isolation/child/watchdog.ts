@@ -23,11 +23,12 @@ export function startWatchdog({ busyMs, memoryBytes }: Limits): Watchdog {
   const workerData: ThreadData = { busyMs, memoryBytes, state, descriptor: descriptors.watchdog, parent: process.ppid };
   // As source text, because a thread that loads TypeScript takes much more memory.
   new Worker(`(${watch})()`, { eval: true, workerData }).on("error", process.abort).unref();
-  // An idle process needs turns too.
-  setInterval(() => undefined, Math.min(1000, busyMs / 4)).unref();
+  const beat = (): void => void Atomics.add(state, 0, 1);
+  // An idle process is not busy either.
+  setInterval(beat, Math.min(1000, busyMs / 4)).unref();
   let calls = 0;
   return {
-    beat: () => void Atomics.add(state, 0, 1),
+    beat,
     allow: (ms) => void Atomics.store(state, 1, Math.min(ms, 2 ** 31 - 1)),
     whileWaiting(wait) {
       calls = (calls % 2 ** 30) + 1;

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, test } from "vitest";
 import { startScene } from "#test/e2e/lab.ts";
 import { own, startSite } from "./rig.ts";
@@ -170,6 +171,13 @@ describe.concurrent("the process of a site's functions", () => {
     const site = await startSite(context, files, { functionLimits: { busy: "5s" } });
     context.expect(await site.run("patient")).toBe("ok");
     context.expect(await site.run("stuck")).toMatch(/^failed: it kept its process busy for 5s.*stuck\.ts:4\)/);
+  });
+
+  test("is not busy while it is idle", async (context) => {
+    const site = await startSite(context, { "a.ts": own("a", givesPid) }, { functionLimits: { busy: "5s" } });
+    const first = await site.run("a");
+    await sleep(8000);
+    context.expect(await site.run("a")).toBe(first);
   });
 
   test("blames a slow leak on the function that has grown, and not on the one that runs at the limit", async (context) => {
