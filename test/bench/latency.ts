@@ -1,11 +1,16 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { z } from "zod";
 import { feedController } from "#adapters/nats/mod.ts";
 import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
 import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Powers } from "#adapters/power/port.ts";
+import { openSiteCode } from "#config/isolation/site-code.ts";
 import { earlyLogin } from "#config/wire/powers.ts";
-import { createWorker, defineEvent, type EventStore, type RuntimeContext, runController, type Stop, systemClock } from "#events";
+import { createWorker, defineEvent, type EventStore, type FunctionSpec, type RuntimeContext, runController, type Stop, systemClock } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { powerOn } from "#functions/fragments/power.ts";
 import { createEventFeed } from "#functions/operator/feed.ts";
@@ -20,6 +25,18 @@ const poked = defineEvent("bench-poked", {
   schema: z.object({ machine: z.string() }),
   key: ({ machine }) => machine,
 });
+const builtin = defineFunction({ id: "poke", on: poked, uses: ["power"], acts: ["power-on"] }, async ({ step, event, ports }) => {
+  await step.act("power on", powerOn(event.data.machine, ports));
+});
+/** The same function as a site writes it: on a standard event, and on one whose schema is checked in the child too. */
+const siteEvents = {
+  site: 'lo.defineMachineEvent("bench-site")',
+  "site-schema": 'lo.defineEvent("bench-schema", { origin: "external", schema: lo.z.object({ machine: lo.z.string() }), key: (data) => data.machine })',
+};
+const siteSource = (id: string, on: string) => `import * as lo from "lightsout";
+export default lo.defineFunction({ id: "${id}", apiVersion: 2, on: ${on}, uses: ["power"], acts: ["power-on"] }, async ({ step, event, ports }) => {
+  await step.act("power on", lo.powerOn(event.data.machine, ports));
+});`;
 const count = 400;
 /** This many warm up the compiler, and are not counted. */
 const warmUp = 100;
@@ -33,12 +50,18 @@ export async function latency(): Promise<Record<string, number>> {
   const ratios: Record<string, number> = {};
   await onEachStore(async (name, store) => {
     const raw = await rawLatency(store);
-    const ours = await runLatency(store);
+    const ours = await runLatency(store, builtin);
     ratios[name] = Math.round((p(ours.packet, 0.5) / p(raw, 0.5)) * 100) / 100;
     const both = (times: readonly number[]) => `p50 ${p(times, 0.5).toFixed(2)} ms, p99 ${p(times, 0.99).toFixed(2)} ms`;
     process.stdout.write(
       `${name}: event → first BMC packet ${both(ours.packet)}; → its run ended ${both(ours.end)}; raw publish → receive ${both(raw)}; ratio ${ratios[name]}\n`,
     );
+    for (const [id, on] of Object.entries(siteEvents)) {
+      const site = await siteLatency(store, id, on);
+      for (const until of ["packet", "end"] as const)
+        ratios[`${name} ${id} ${until}`] = Math.round((p(site[until], 0.5) / p(ours[until], 0.5)) * 100) / 100;
+      process.stdout.write(`${name}, ${id}: first packet ${both(site.packet)}; run ended ${both(site.end)}; child ${site.mebibytes} MiB\n`);
+    }
   });
   return ratios;
 }
@@ -57,16 +80,22 @@ async function rawLatency(store: EventStore): Promise<number[]> {
   return times.slice(warmUp);
 }
 
-async function runLatency(store: EventStore): Promise<{ packet: number[]; end: number[] }> {
+async function siteLatency(store: EventStore, id: string, on: string) {
+  const functions = mkdtempSync(join(tmpdir(), "lightsout-bench-"));
+  writeFileSync(join(functions, "poke.mjs"), siteSource(id, on));
+  const code = await openSiteCode({ functions }, { store, clock: systemClock, log: { note: console.error }, machineCount: () => count, mask: String });
+  const times = await runLatency(store, { ...code.functions.at(-1), own: "added" });
+  const processes = execFileSync("ps", ["-ww", "-eo", "rss,args"], { encoding: "utf8" }).split("\n");
+  const mebibytes = Math.round(Number.parseInt(processes.find((line) => line.includes(functions)) ?? "", 10) / 1024);
+  await code.close();
+  rmSync(functions, { recursive: true });
+  return { ...times, mebibytes };
+}
+
+async function runLatency(store: EventStore, spec: FunctionSpec): Promise<{ packet: number[]; end: number[] }> {
   const packets = waiters();
   const rack = await startRack((machine) => packets.arrived(machine));
   const ends = waiters();
-  const spec = defineFunction(
-    { id: "poke", on: poked, uses: ["power"], acts: ["power-on"], timeout: "1h" },
-    async ({ step, event, ports }) => {
-      await step.act("power on", powerOn(event.data.machine, ports));
-    },
-  );
   const worker = createWorker({
     site: "bench",
     store,
@@ -83,7 +112,7 @@ async function runLatency(store: EventStore): Promise<{ packet: number[]; end: n
   for (const machine of machines) {
     const waits = [packets.wait(machine), ends.wait(machine)] as const;
     const started = performance.now();
-    await worker.accept({ type: poked.type, data: { machine }, id: machine, source: "bench", origin: "external" });
+    await worker.accept({ type: spec.on.type, data: { machine }, id: machine, source: "bench", origin: "external" });
     packet.push((await waits[0]) - started);
     end.push((await waits[1]) - started);
     await worker.idle();
@@ -99,7 +128,7 @@ async function startFeed(runtime: RuntimeContext): Promise<Stop> {
   const feed = createEventFeed(runtime);
   const followed = new Set<string>();
   const readers = [followed];
-  const stops = [await feed.follow({ type: "run-finished" }, 0, ({ subject }) => followed.add(subject))];
+  const stops = [await feed.follow({ type: "run-finished" }, await runtime.bus.position(), ({ subject }) => followed.add(subject))];
   const program = peer("nats-server");
   if (program) {
     const server = await startNatsServer(program);

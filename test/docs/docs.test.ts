@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import type { Terminal } from "#adapters/cli/shell.ts";
 import { backup } from "#config/backup/backup.ts";
@@ -14,6 +14,7 @@ import { parseConfig } from "#config/load.ts";
 import { personLink } from "#config/person-link.ts";
 import { jsonSchema } from "#config/schema/json.ts";
 import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
+import { defineMachineEvent } from "#events";
 import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import { files, pages, read, root } from "./pages.ts";
 import { words } from "./transcript.ts";
@@ -38,6 +39,25 @@ test("the guide's function with its own acts cycles a machine once, and returns 
   expect(status, lines.join("\n")).toBe("ok");
   const { did, node } = world.machine("worker-01");
   expect([did.off, did.on, node.unschedulable]).toEqual([1, 1, false]);
+});
+
+test("the guide's function that waits for an event passes the test that the guide describes", async ({ onTestFinished }) => {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
+  const fetched = vi.spyOn(globalThis, "fetch").mockResolvedValue(new Response());
+  onTestFinished(() => {
+    fetched.mockRestore();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  writeFileSync(join(folder, "own.mjs"), /^\/\/ own\/disk-ticket.ts\n(.*?)^```$/ms.exec(read("docs/how-to/write-a-function.md"))?.[1] ?? "");
+  const own = (await loadFunctions(folder)).find((one) => !isBuiltin(one));
+  const time = createFakeTime();
+  const world = createFakeWorld(time.clock(), { machines: ["worker-01", "worker-02"] });
+  const data = { machine: "worker-01" };
+  const more = { secrets: { tickets: "test-token" }, send: [{ event: defineMachineEvent("disk-replaced"), data, after: "2h" }] };
+  const { status, lines } = await testRun(own, { data, ports: { ...world.ports }, time, ...more });
+  expect(status, lines.join("\n")).toBe("ok");
+  expect(fetched.mock.calls).toMatchObject([[expect.any(String), { headers: { authorization: "Bearer test-token" } }]]);
+  expect([world.machine("worker-01").did.on, world.machine("worker-01").node.unschedulable]).toEqual([1, false]);
 });
 
 test("the index lists every page, and CONTRIBUTING.md those for contributors", () => {
