@@ -35,6 +35,7 @@ type ByStory<Value> = Partial<Record<NonNullable<DemoOptions["story"]>, Value>>;
 
 const machine = "gpu-02";
 const pod = "db-0";
+const undrilledNote = "This story trusts every machine from the start. On a real site, trust auto needs a passed drill";
 
 function timeOfDay(clock: Clock): string {
   const now = clock.now();
@@ -110,6 +111,8 @@ export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line
     lifecycle: lifecycleRack,
   };
   const own = (story && racks[story]) ?? {};
+  // A blank machine cannot be drilled, and would need an approval for each certificate of its kubelet.
+  const drilled = story !== "bootstrap" && story !== "lifecycle";
   const closeOthers = async (): Promise<void> => {
     await phone?.ntfy.close();
     functions?.close();
@@ -118,7 +121,7 @@ export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line
     log,
     machines: closet,
     withStorage: true,
-    drilled: true,
+    drilled,
     ...own,
     functions: functions?.folder,
     env: { ...phone?.lab.env, ...own.env },
@@ -154,7 +157,7 @@ export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line
   };
   try {
     say("Started a simulated rack. Its BMCs, Talos, kubelets and Kubernetes API use their real protocols on loopback");
-    say("Its installed machines start with a passed drill, which trust auto needs");
+    say(drilled ? "Its machines start with a passed drill, which trust auto needs" : undrilledNote);
     if (!stopping) return await play();
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
     printAddress(lab.lightsout, out);
