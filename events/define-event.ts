@@ -24,6 +24,8 @@ export interface EventDefinition<Type extends string = string, Data = unknown> {
   readonly upcasters: Readonly<Record<number, (old: unknown) => unknown>>;
   /** Set for events that make Lightsout act on a machine: the machine's desired power once the event is accepted. */
   readonly intends: Intent | undefined;
+  /** Set for a built-in command that leaves its machine on, but says nothing about how long it should stay on. */
+  readonly isOneTime?: true;
   /** Set by `defineSchedule`. */
   readonly schedule?: { readonly cron: string; readonly timezone: string | undefined; readonly catchUpMs: number };
   /** Set by `defineCommand`. */
@@ -65,15 +67,16 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     version?: number;
     upcasters?: Readonly<Record<number, (old: unknown) => unknown>>;
     intends?: Intent;
+    isOneTime?: true;
   },
 ): EventDefinition<Type, z.output<Schema>> {
-  const { schema, key, origin = "internal", version = 1, upcasters = {}, intends } = details;
+  const { schema, key, origin = "internal", version = 1, upcasters = {}, intends, isOneTime } = details;
   if (!/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/.test(type)) throw new TypeError(`event type "${type}" is not kebab-case`);
   for (let old = 1; old < version; old += 1) {
     if (!upcasters[old]) throw new TypeError(`event ${type} is at version ${version} but has no upcaster from ${old}`);
   }
   const lane = details.lane ?? (origin === "operator" ? "op" : "std");
-  return { type, version, origin, lane, schema: schema as z.ZodType<z.output<Schema>>, key, upcasters, intends };
+  return { type, version, origin, lane, schema: schema as z.ZodType<z.output<Schema>>, key, upcasters, intends, ...(isOneTime && { isOneTime }) };
 }
 
 /** A CloudEvents 1.0 envelope as Lightsout stores it. `lsversion` is the schema version of `data` (an extension attribute). */

@@ -1,10 +1,9 @@
-import { installRequested, rebuildRequested } from "./catalogue/machine.ts";
-import { drillRequested, powerCycle } from "./catalogue/power.ts";
 import type { Obligation, RunStatus } from "./journal.ts";
 import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
 import type { ActVerb } from "./runtime/permit.ts";
+import { builtinEvents } from "./shadowing.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 
 /** A machine's desired power, and what earlier runs have left on the machine. */
@@ -132,8 +131,7 @@ export interface DesiredPower {
   readonly before?: DesiredPower;
 }
 
-/** These commands leave a machine on, but say nothing about how long it should stay on. */
-const oneTimeCommands: readonly string[] = [drillRequested, powerCycle, rebuildRequested, installRequested].map(({ type }) => type);
+const oneTimeCommands: readonly string[] = builtinEvents.filter(({ isOneTime }) => isOneTime).map(({ type }) => type);
 
 /** Whether a person's command keeps functions from setting the opposite power state. A one-time command does so only until its run ends. */
 export const isStandingOrder = ({ before, emitted, type, want, why = "" }: DesiredPower): boolean =>
