@@ -76,7 +76,17 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     if (!upcasters[old]) throw new TypeError(`event ${type} is at version ${version} but has no upcaster from ${old}`);
   }
   const lane = details.lane ?? (origin === "operator" ? "op" : "std");
-  return { type, version, origin, lane, schema: schema as z.ZodType<z.output<Schema>>, key, upcasters, intends, ...(isOneTime && { isOneTime }) };
+  return {
+    type,
+    version,
+    origin,
+    lane,
+    schema: schema as z.ZodType<z.output<Schema>>,
+    key,
+    upcasters,
+    intends,
+    ...(isOneTime && { isOneTime }),
+  };
 }
 
 /** A CloudEvents 1.0 envelope as Lightsout stores it. `lsversion` is the schema version of `data` (an extension attribute). */
