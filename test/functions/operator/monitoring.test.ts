@@ -58,9 +58,11 @@ test("the audit log shows orders with their interface, their outcome, and what L
   expect(await audit({})).toMatchObject([
     { kind: "automatic", who: "Lightsout", what: "sleep", data: { status: "ok", acts: expect.arrayContaining(["cordon"]) } },
   ]);
-  await send("kim", "hold-requested", { scope: "machine", name: machine, reason: "disks" });
   await send("sam", "power-cycle", { machine });
   await send("kim", "run-cancel-requested", { run: await site.running("power-cycle", machine) });
+  await site.clock.sleep(minutes);
+  // Only now, because a hold ends the run before it can be cancelled.
+  await send("kim", "hold-requested", { scope: "machine", name: machine, reason: "disks" });
   await site.clock.sleep(minutes);
   await site.worker.accept({
     type: "node-lost",
@@ -71,10 +73,10 @@ test("the audit log shows orders with their interface, their outcome, and what L
     actor: "sam",
   });
   expect((await audit({ machine })).map(({ door, kind, what, who }) => `${kind} ${who} ${door} ${what}`).reverse()).toEqual([
-    "request kim telegram@nas hold-requested",
     "request sam telegram@nas power-cycle",
     "request kim telegram@nas run-cancel-requested",
     "run sam telegram@nas power-cycle",
+    "request kim telegram@nas hold-requested",
     "request nats/x nats@nas node-lost",
   ]);
   const [{ at = "", seq = 0 } = {}] = await audit({ door: "nats" });
