@@ -201,7 +201,7 @@ export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
-export { createSeenHealthy } from "./seen-healthy.ts";
+export { createSeenHealthy, healthyRecord } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, pinKey, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";

@@ -28,7 +28,7 @@ const minuteMs = 60_000;
 const gapMs = 15 * minuteMs;
 
 const watchRecord = singleRecord<Watch>("seen", "watch.cluster", { isHeartbeat: true });
-const healthyRecord = machineRecord<{ readonly watch: number }>("seen", "healthy.");
+export const healthyRecord = machineRecord<{ readonly watch: number }>("seen", "healthy.");
 
 const following = (last: Watch, now: number): Watch => ({ number: last.number + 1, since: now, at: now, before: last.at });
 

@@ -106,6 +106,13 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
       readiness ? [[1, { machine, pool, state: readiness.state, code: readiness.code ?? "" }]] : [],
     ),
   ];
+  yield [
+    "lightsout_machine_unprotected",
+    "1 for a machine that would not be recovered automatically, with the class of the cause: chosen, limit, wait or fault.",
+    machines.flatMap(({ machine, pool, readiness }): Sample[] =>
+      readiness?.class ? [[1, { machine, pool, class: readiness.class }]] : [],
+    ),
+  ];
   yield ["lightsout_machine_power_on", "Whether the BMC reports the machine as powered on.", each(({ isOn }) => isOn)];
   yield ["lightsout_machine_bmc_up", "Whether the machine's BMC responds.", each(({ bmcUp }) => bmcUp)];
   yield ["lightsout_machine_watts", "Power draw of the machine.", each(({ watts }) => watts)];

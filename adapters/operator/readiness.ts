@@ -5,15 +5,22 @@ export const readinessStates = ["recover", "ask", "observe", "blocked", "unknown
 
 export type ReadinessState = (typeof readinessStates)[number];
 
-/** The recovery readiness of one machine. Only `recover` has no code and no reason. */
+/** Why a machine is not protected: a person's choice, a limit of its declared hardware, a short wait, or a fault. */
+export const readinessClasses = ["chosen", "limit", "wait", "fault"] as const;
+
+export type ReadinessClass = (typeof readinessClasses)[number];
+
+/** The recovery readiness of one machine. Only `recover` has no code, class and reason. */
 export interface Readiness {
   readonly state: ReadinessState;
   /** The cause, for programs: the name or code of a guard, or a dependency such as `bmc-login`. docs/how-to/check-readiness.md lists them. */
   readonly code?: string;
+  /** Only a fault needs attention. A wait that does not end becomes one. */
+  readonly class?: ReadinessClass;
   readonly reason?: string;
 }
 
-/** Machines with the same readiness and code. `reason` is that of the first. */
+/** Machines with the same state, code and class. `reason` is that of the first. */
 export interface ReadinessGroup extends Readiness {
   readonly machines: readonly string[];
 }
@@ -25,7 +32,7 @@ export interface SiteStatus {
   readonly now: string;
   /** Whether everything was verified, and nothing is wrong. */
   readonly ok: boolean;
-  /** The most important finding, in one sentence. */
+  /** The most important finding, and how many serving machines are not protected. */
   readonly summary: string;
   /** `off`: asleep, or powered off on request. The other three counts are of the remaining machines. */
   readonly machines: Readonly<Record<"total" | "serving" | "notServing" | "off" | "unknown", number>>;

@@ -74,6 +74,8 @@ export interface Tile {
   /** It has a BMC, and has never passed a drill. */
   readonly undrilled?: true | undefined;
   readonly readiness?: ReadinessState | undefined;
+  /** Its Node is Ready, and it would not be recovered automatically, for whatever reason. */
+  readonly servesUnprotected?: true | undefined;
   /** A failure or a missing reading keeps it from being recovered automatically. */
   readonly unprotected?: true | undefined;
 }

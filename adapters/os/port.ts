@@ -10,6 +10,8 @@ export interface Os {
    * does not. An unreachable address counts as no response. The result is empty when no address is known, because then nothing was checked.
    */
   signsOfLife(machine: string, signal?: AbortSignal): Promise<SignOfLife[]>;
+  /** Whether `signsOfLife` knows an address to check. Sends nothing. */
+  hasAddress?(machine: string): boolean;
   /** Tries a machine's `alive` once. Throws `LO_ALIVE` if it cannot be tried; that does not mean that the machine is silent. */
   probe(sign: string, signal?: AbortSignal): Promise<Probed>;
 }

@@ -18,6 +18,7 @@ export const addressesOf =
 /** The checks of whether anything on a machine answers. */
 export const createOs = (addressOf: (machine: string) => ProbeAddress | undefined, clock: Clock): Os => ({
   ...createTlsProbe({ addressOf, clock }),
+  hasAddress: (machine) => addressOf(machine) !== undefined,
   probe: probeAlive,
 });
 

@@ -49,6 +49,7 @@ import { outagesController } from "#functions/outages/controller.ts";
 import { outagePatternsController } from "#functions/outages/patterns-controller.ts";
 import { outageRetentionController } from "#functions/outages/retention.ts";
 import { accessController, isKnownRefusal } from "#functions/readiness/access.ts";
+import { activityController } from "#functions/readiness/activity.ts";
 import { readinessController } from "#functions/readiness/controller.ts";
 import type { SurveySources } from "#functions/readiness/survey.ts";
 import { recoveryController } from "#functions/recovery/controller.ts";
@@ -196,6 +197,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
     { controller: driftController(worker, ports, drift), source: driftSource, isDerived: true },
     { controller: accessController(runtime, ports, hostname()) },
+    { controller: watchesCluster && activityController(runtime, ports) },
     { controller: readinessController({ runtime, runs, ports, guardsOver: options.guardsOver }, intervalsMs?.power) },
     { controller: arms && armsController({ arms, runtime, runs }) },
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },

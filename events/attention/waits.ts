@@ -140,6 +140,9 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
       const why = more.length === 0 ? {} : { why: `Also blocked by ${listed(more)}` };
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = guard === "budget";
+      // A failed machine that a budget holds back stays down for hours, even if others do its work for now.
+      const hasFailed = (one: RunSummary): boolean => isDown(one.key, site) || builtinTypeOf(one.event) === "repair-due";
+      const severity = spent && runs.some(hasFailed) ? "urgent" : about.severity;
       const isForPerson = spent || guard === "gpu-storm" || guard === "sick-storm";
       if (guard === "pause") return [{ ...about, ...why, what, commands: [lightsout("functions resume", root.function), cancel] }];
       const hands = handsForGuard[guard];
@@ -153,7 +156,7 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
             cancel,
           )
         : { ...(hands !== undefined && { hands }), commands: [...machines.slice(0, 1).map((one) => lightsout("why", one)), cancel] };
-      return [{ ...about, ...why, what, ...advice, afterMs: isForPerson ? 0 : patienceMs }];
+      return [{ ...about, ...why, severity, what, ...advice, afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:
       // For a freeze or a hold, `ofFreezeAndHolds` lists the runs that wait.

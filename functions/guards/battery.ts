@@ -4,7 +4,7 @@ import { changesFirmware } from "../firmware/rules/journal.ts";
 import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, refuse, wait } from "../rules/verdict.ts";
 import { dueSince } from "../ups/rules/battery.ts";
 import { supplyOf } from "../ups/rules/ups-status.ts";
 
@@ -25,7 +25,7 @@ export function batteryGuard(
   supplies: readonly Supply[],
   inventory: Inventory,
   runtime: Pick<RuntimeContext, "clock" | "ledger" | "store">,
-): Guard {
+): BuiltinGuard {
   const { clock, ledger, store } = runtime;
   const all = supplies.map((supply) => ({ ...supply, now: cached(clock, () => supply.device.read().then(supplyOf, () => "unknown")) }));
   const feeding = (machine: string) => all.filter(({ feeds }) => feeds.has(machine));
@@ -74,7 +74,7 @@ export function batteryGuard(
 const judgeShedding = ["freeze", "hold", "trust", "self-protection", "identity", "firmware"];
 
 /** Makes a guard treat `ups` in the configuration as a person's order: it asks nobody, and most guards do not judge the shutdown. */
-export function obeyingBattery(guard: Guard): Guard {
+export function obeyingBattery(guard: BuiltinGuard): BuiltinGuard {
   const adapt =
     (judge: Guard["check"]): Guard["check"] =>
     async (intent) => {

@@ -1,17 +1,7 @@
-import {
-  type ActIntent,
-  builtinTypeOf,
-  cutsPower,
-  type FunctionSpec,
-  type Guard,
-  lastAct,
-  orderInstead,
-  type Reservations,
-  type Use,
-} from "#events";
+import { type ActIntent, builtinTypeOf, cutsPower, type FunctionSpec, lastAct, orderInstead, type Reservations, type Use } from "#events";
 import { createIsBySite } from "../rules/acts.ts";
 import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
-import { type Answer, allow, held, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /** A built-in run counts once. A site's function may restart its machine again and again in one run, so each restart counts. */
 const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>
@@ -35,7 +25,7 @@ const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function
  * reserves its share of the budget before it powers the machine off, and keeps it. Your functions have their own budget for the fleet,
  * and never use up a machine's last recovery.
  */
-export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): Guard {
+export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): BuiltinGuard {
   const { reservations, now, specs = [] } = options;
   const limited = specs.filter(({ limit, own }) => limit && own);
   const isBySite = createIsBySite(specs);

@@ -4,7 +4,6 @@ import {
   type Clock,
   cutsPower,
   type EventStore,
-  type Guard,
   type Incident,
   isRepair,
   lastAct,
@@ -16,7 +15,7 @@ import {
 } from "#events";
 import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../rules/acts.ts";
 import { cephBlocklistStep, powerOnQuestion } from "../rules/journals.ts";
-import { type Answer, allow, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
 const begun = "recoveries";
@@ -43,7 +42,7 @@ export function burstGuard(options: {
   clock: Clock;
   /** Machines that are lost within this time of each other belong to one burst. */
   windowMs: number;
-}): Guard {
+}): BuiltinGuard {
   const { clock, incident, reservations, runs, store, windowMs } = options;
 
   const isNear = (one: number, other: number) => Math.abs(one - other) <= windowMs;

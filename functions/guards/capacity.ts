@@ -1,7 +1,7 @@
-import { type ActIntent, filterAsync, type Guard, type GuardSources } from "#events";
+import { type ActIntent, filterAsync, type GuardSources } from "#events";
 import type { Ports } from "../define.ts";
 import { sleeps } from "../rules/acts.ts";
-import { type Answer, allow, refuse } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 
@@ -12,7 +12,7 @@ import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 export function capacityGuard({
   runtime,
   ports,
-}: Pick<GuardSources, "runtime"> & { ports: Pick<Ports, "capacity" | "cluster" | "inventory"> }): Guard {
+}: Pick<GuardSources, "runtime"> & { ports: Pick<Ports, "capacity" | "cluster" | "inventory"> }): BuiltinGuard {
   const { clock, ledger, reservations } = runtime;
   const recordOutcome = createOutcomeRecorder(runtime, ports);
   const listOf = (machine: string) => `sleep/${ports.inventory.machine(machine).pool}`;

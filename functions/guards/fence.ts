@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type Guard, type GuardSources, openObligations, readJournal } from "#events";
+import { type ActIntent, type GuardSources, openObligations, readJournal } from "#events";
 import type { Ports } from "../define.ts";
 import { whyMustStayOff } from "../probes/stays-off.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
-import { type Answer, allow, refuse } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
 /** At the gate every guard must answer within a second. */
 const gateMs = 700;
@@ -15,7 +15,7 @@ export function fenceGuard(
   ports: Pick<Ports, "cluster" | "restrictions">,
   { claims, ledger, store }: GuardSources["runtime"],
   nodeOf: (machine: string) => Promise<NodeView | undefined>,
-): Guard {
+): BuiltinGuard {
   const hasOwnTaint = async (machine: string): Promise<boolean> => {
     const [holder, { left }] = await Promise.all([claims.holder(machine), ledger.of(machine)]);
     const open = holder ? openObligations((await readJournal(store, holder.subject)).entries) : [];

@@ -6,7 +6,6 @@ import {
   commandText,
   type Entry,
   firmwareUpdateRequested,
-  type Guard,
   type GuardSources,
   hasActed,
   isEventOf,
@@ -21,7 +20,7 @@ import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestF
 import { changesFirmware } from "../firmware/rules/journal.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
-import { type Answer, allow, held, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
@@ -53,7 +52,7 @@ const concerns = (intent: ActIntent): boolean =>
 export function firmwareGuard(
   { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
   { clock, store }: Pick<GuardSources["runtime"], "clock" | "store">,
-): Guard {
+): BuiltinGuard {
   const flashes = createFlashes(store, () => clock.now());
   const nodeOf = (machine: string): Promise<NodeView | undefined> =>
     cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);

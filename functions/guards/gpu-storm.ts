@@ -1,15 +1,15 @@
-import { builtinTypeOf, type Clock, cached, type Guard, isGpuRepair } from "#events";
+import { builtinTypeOf, type Clock, cached, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
 import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../gpus/rules/gpu-storms.ts";
 import { isAutomatic } from "../rules/acts.ts";
-import { allow, wait } from "../rules/verdict.ts";
+import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * When many machines have GPU faults at once, the likely cause is a driver, a workload or the room, so no repair starts and no GPU is taken
  * out of service. Faults and NVSentinel requests are counted per fleet, switch, PDU, driver and workload. Faults with the same driver and
  * cause still count after their repair. Requested repairs, and those that have already drained their machine, continue.
  */
-export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): Guard {
+export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): BuiltinGuard {
   const { cluster, gpuRepairs, gpus, inventory, policy } = ports;
   const requests = async (): Promise<Trouble[]> => {
     const { rebootLabel: label } = policy;

@@ -4,13 +4,13 @@ import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
 import { personText } from "#events";
 import { disrupts, worksWithoutCluster } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
-import { allow, held, wait } from "../rules/verdict.ts";
+import { allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /**
  * All actions wait during a freeze, whether it is set in the store or by the local STOP file. The file is read first, so it works even
  * while the store is down.
  */
-export function freezeGuard(options: { stopFile: () => string | undefined; settings: Pick<Settings, "freeze"> }): Guard {
+export function freezeGuard(options: { stopFile: () => string | undefined; settings: Pick<Settings, "freeze"> }): BuiltinGuard {
   const check: Guard["check"] = async () => {
     const stop = options.stopFile();
     if (stop !== undefined) return wait(`the STOP file ${stop} exists`);
@@ -31,7 +31,7 @@ export function holdGuard(options: {
   inventory: Inventory;
   now: () => number;
   node: (machine: string) => Promise<NodeView | undefined>;
-}): Guard {
+}): BuiltinGuard {
   const { inventory, node, now, settings } = options;
 
   const annotated = async (intent: ActIntent): Promise<string | undefined> => {
@@ -61,7 +61,7 @@ export function holdGuard(options: {
 }
 
 /** Refuses actions on a quarantined machine, and runs that contradict the machine's desired power state. */
-export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): Guard {
+export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): BuiltinGuard {
   const check: Guard["check"] = async (intent) => judgeLedger(await of(intent.machine), intent);
   return { name: "ledger", check, atGate: check };
 }

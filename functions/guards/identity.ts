@@ -1,16 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity, Powers } from "#adapters/power/port.ts";
-import {
-  type ActIntent,
-  type ActVerb,
-  DeviceError,
-  type Guard,
-  LightsoutError,
-  switchesOff,
-  UnsupportedError,
-  verdictOfError,
-} from "#events";
+import { type ActIntent, type ActVerb, DeviceError, LightsoutError, switchesOff, UnsupportedError, verdictOfError } from "#events";
 import {
   disrupts,
   isNonDisruptive,
@@ -23,7 +14,7 @@ import {
 } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
+import { type Answer, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 import { wakesOnly } from "../rules/ways.ts";
 
 /**
@@ -87,7 +78,7 @@ export function identityGuard(options: {
   undrilled: (machine: string) => Promise<string | undefined>;
   /** The identity that the machine's BMC reported when it last answered. */
   lastReported: (machine: string) => Promise<BmcIdentity | undefined>;
-}): Guard {
+}): BuiltinGuard {
   /** Outlets are used when the BMC is silent. If the inventory has only a serial, that BMC's last answer ties the Node to it. */
   const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<Answer> => {
     const last = node && machine.mains && machine.uuid === undefined ? await options.lastReported(machine.name) : undefined;

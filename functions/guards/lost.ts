@@ -1,11 +1,11 @@
-import { type ActIntent, type EventStore, type Guard, type Incident, type Runs, readJournal, switchesOff } from "#events";
+import { type ActIntent, type EventStore, type Incident, type Runs, readJournal, switchesOff } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
 import { isStale } from "../recovery/rules/evidence.ts";
 import { isOrderedRecovery, recovers } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";
-import { allow, ask, refuse, wait } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 /**
  * Why a recovery that nobody ordered must not begin: a person has ended the recovery of this loss. Another program may report the machine
@@ -44,7 +44,7 @@ export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
   justFound: (intent: ActIntent) => Promise<LossEvidence | undefined>,
-): Guard {
+): BuiltinGuard {
   return {
     name: "lost",
     async check(intent) {

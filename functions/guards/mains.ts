@@ -1,17 +1,17 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { type ActIntent, drillRequested, type Guard } from "#events";
+import { type ActIntent, drillRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { agreedDrill } from "../fleet/drills.ts";
 import { bmcAnswers, outletIds, revivalFailed } from "../probes/mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
-import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
+import { type Answer, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
 /**
  * Only with `mains`. Asks for approval before turning off an outlet, unless a drill verified that it feeds the machine. For a machine with
  * a BMC it always asks, and does not turn the outlets off again until that BMC has responded.
  */
-export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
+export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): BuiltinGuard {
   const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<Answer> => {
     const agreed = on === drillRequested ? await agreedDrill(event, machine, ports.childRuns) : undefined;
     if (about.every((one) => agreed?.concerns?.includes(one))) return allow("approved as part of a drill of several machines");

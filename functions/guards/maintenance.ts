@@ -1,10 +1,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type Guard, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
+import { type ActIntent, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
 import { type MaintenanceMark, maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
-import { allow, ask, refuse, wait } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 /** Most upgrades and reboots end within this time, so nobody is asked about them. */
 const askAfterMinutes = 15;
@@ -30,7 +30,7 @@ export function maintenanceGuard(
   { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
   { runs, runtime: { clock, store } }: GuardSources,
   nodeOf: (machine: string) => Promise<NodeView | undefined>,
-): Guard {
+): BuiltinGuard {
   /** Whether this run has told Talos to go down, or an earlier one did so just before the Node stopped being Ready. */
   const hasCausedCordon = async ({ machine, run }: ActIntent, { ready, readySince }: NodeView): Promise<boolean> => {
     const downAt = ready === "true" ? Number.NaN : Date.parse(readySince ?? "");

@@ -1,4 +1,4 @@
-import { type Clock, cached, createStorms, type Guard, type GuardSources, powerRecord } from "#events";
+import { type Clock, cached, createStorms, type GuardSources, powerRecord } from "#events";
 import type { Ports } from "../define.ts";
 import { readBoots } from "../fleet/boots.ts";
 import { drillLapsed } from "../fleet/drills.ts";
@@ -7,6 +7,7 @@ import { createRestartedWithin } from "../probes/restarted.ts";
 import { withLateAsUnknown } from "../recovery/rules/evidence.ts";
 import { attemptsFor, repairsSick } from "../repair/rules/repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
+import type { BuiltinGuard } from "../rules/verdict.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
@@ -67,7 +68,7 @@ export function createGuards(
     /** Whether trust `auto` requires a passed drill. Default false: in the lab everything acts from the start. */
     drills?: boolean;
   },
-): Guard[] {
+): BuiltinGuard[] {
   const { runtime, runs, ports } = options;
   const { settings, incidents, reservations, clock } = runtime;
   const now = () => clock.now();

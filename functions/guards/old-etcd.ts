@@ -2,7 +2,6 @@ import {
   type ActIntent,
   createSlot,
   filterAsync,
-  type Guard,
   installRequested,
   isEventOf,
   type Ledger,
@@ -16,7 +15,7 @@ import {
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
-import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 const cutCommand = (machine: string) => `lightsout power off ${machine} --hard --confirm ${machine}`;
 
@@ -27,7 +26,7 @@ const cutCommand = (machine: string) => `lightsout power off ${machine} --hard -
  */
 export function oldEtcdGuard(
   options: Pick<Ports, "inventory" | "power"> & { ledger: Pick<Ledger, "of">; reservations: Reservations; runs: Runs; now: () => number },
-): Guard {
+): BuiltinGuard {
   const { ledger, power } = options;
   const slot = createSlot("old-etcd", options);
 

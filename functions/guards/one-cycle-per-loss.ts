@@ -23,7 +23,7 @@ import type { Attempt } from "../repair/rules/repair.ts";
 import { incidentOf, isOrderedRecovery, recovers } from "../rules/acts.ts";
 import { bootIdIn } from "../rules/journals.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { allow, ask, wait } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * Allows one power cycle per failure; a second one needs approval. Requesting a recovery is such an approval, but the machine first gets
@@ -40,7 +40,7 @@ export function againGuard(options: {
   inventory: Inventory;
   now: () => number;
   restartedWithin?: Guard["restartedWithin"];
-}): Guard {
+}): BuiltinGuard {
   const cyclesOn = (type: string): boolean =>
     options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
   const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";

@@ -1,14 +1,13 @@
-import type { Guard } from "#events";
 import { obeysQuietHours } from "../rules/acts.ts";
 import type { Policy } from "../rules/policy.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { allow, wait } from "../rules/verdict.ts";
+import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * With `quiet:`, drills and upgrades do not start during quiet hours, unless requested with `--now`. Runs in progress continue. Recoveries,
  * power commands and wakes never wait.
  */
-export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number): Guard {
+export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number): BuiltinGuard {
   return {
     name: "quiet",
     async check({ event, first, function: spec }) {

@@ -2,7 +2,6 @@ import {
   type ActIntent,
   builtinTypeOf,
   createSlot,
-  type Guard,
   powerCycle,
   powerOffRequested,
   type Reservations,
@@ -23,7 +22,7 @@ import {
 } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 
 /** How long the control planes have to answer questions about etcd. */
@@ -40,7 +39,7 @@ interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd
  * has to wait. By confirming the machine's name, an operator can take down the only control plane, restart one of two for an upgrade or a
  * configuration change, or force any off with `--hard`. Asks for approval if neither Talos nor `etcd` is configured.
  */
-export function quorumGuard(options: QuorumOptions): Guard {
+export function quorumGuard(options: QuorumOptions): BuiltinGuard {
   const { runs } = options;
   const slot = createSlot("control-plane", options);
   // This is a separate slot, because a run that held the control-plane slot when etcd was lost keeps it until etcd is back.

@@ -1,16 +1,16 @@
-import { type ActIntent, cached, type Guard, isBuiltinThat, isSickRepair, repairDue } from "#events";
+import { type ActIntent, cached, isBuiltinThat, isSickRepair, repairDue } from "#events";
 import type { Ports } from "../define.ts";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type StormRuntime, sickStorms, stormyGroups } from "../repair/storms.ts";
 import { isAutomatic } from "../rules/acts.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
-import { allow, wait } from "../rules/verdict.ts";
+import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * Blocks new repairs while many machines are unhealthy for the same cause, and for a while afterwards, because restarts would only take
  * more machines down. Requested repairs, and those that have already cordoned their machine, continue.
  */
-export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "diagnoses" | "policy">, runtime: StormRuntime): Guard {
+export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "diagnoses" | "policy">, runtime: StormRuntime): BuiltinGuard {
   const { clock } = runtime;
   const stormsNow = cached(clock, async () => {
     const [known, groups] = await Promise.all([

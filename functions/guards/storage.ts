@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import { type ActIntent, type Clock, cached, createSlot, type Guard, type Reservations, type Runs } from "#events";
+import { type ActIntent, type Clock, cached, createSlot, type Reservations, type Runs } from "#events";
 import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } from "../rules/acts.ts";
-import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
+import { type Answer, allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * With replicated storage, allows one machine to be taken down at a time, and only while the storage is healthy, because a second machine
@@ -17,7 +17,7 @@ export function storageGuard(options: {
   reservations: Reservations;
   runs: Runs;
   clock: Clock;
-}): Guard {
+}): BuiltinGuard {
   const { clock, node, storage } = options;
   const slot = createSlot("storage", { ...options, now: () => clock.now() });
 

@@ -1,11 +1,11 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type Clock, cached, type Guard, type Storm } from "#events";
+import { type ActIntent, type Clock, cached, type Storm } from "#events";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type OutageSources, readStorms } from "../recovery/outage.ts";
 import { isAutomatic, mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
-import { allow, wait } from "../rules/verdict.ts";
+import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 
 /**
@@ -18,7 +18,7 @@ export function stormGuard(options: {
   sources: OutageSources;
   clock: Clock;
   limits: StormLimits;
-}): Guard {
+}): BuiltinGuard {
   const { clock, limits, nodes, sources, storms } = options;
   const groupsNow = cached(clock, async () => readStorms(await nodes(), sources, limits));
   const concerns = (intent: ActIntent) => isAutomatic(intent) && mayStopWork(intent);

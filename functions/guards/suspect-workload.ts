@@ -1,7 +1,7 @@
 import { newcomerMs } from "#adapters/cluster/port.ts";
-import { type ActIntent, builtinTypeOf, type EventStore, followBucket, type Guard, type Incident, isRepair, type KvEntry } from "#events";
+import { type ActIntent, builtinTypeOf, type EventStore, followBucket, type Incident, isRepair, type KvEntry } from "#events";
 import { isAutomatic } from "../rules/acts.ts";
-import { allow, ask } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard } from "../rules/verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "closedAt" | "announced" | "workloads" | "suspects" | "newcomers">;
 
@@ -39,7 +39,7 @@ export function repeatGuard(options: {
   incidents: () => Promise<readonly Loss[]>;
   replicas: (workloads: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   now: () => number;
-}): Guard {
+}): BuiltinGuard {
   const nothingShared = allow("no workload in common with another failed machine");
   const concerns = (intent: ActIntent) => isAutomatic(intent) && intent.first && !isRepair(builtinTypeOf(intent.function.on));
   /** A list asks about every machine with the same incidents, so they are indexed once. */

@@ -1,11 +1,11 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { Guard, Settings } from "#events";
+import type { Settings } from "#events";
 import { type Lapsed, trustNow } from "../fleet/restrictions.ts";
 import { byOperator, disrupts, returnsLate, sleeps, wakes } from "../rules/acts.ts";
-import { allow, ask } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard } from "../rules/verdict.ts";
 
 /** Applies the machine's trust: `observe` only reports, `ask` requires approval, and `auto` proceeds. */
-export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): Guard {
+export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): BuiltinGuard {
   return {
     name: "trust",
     async check(intent) {

@@ -4,7 +4,6 @@ import {
   createRecords,
   type Entry,
   encodeToken,
-  type Guard,
   isFinished,
   isRepair,
   isUnordered,
@@ -22,7 +21,7 @@ import {
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { createIsBySite, mayStopWork, recovers } from "../rules/acts.ts";
-import { type Answer, allow, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { countOf, groupOf } from "../upgrade/rules/rollout-plan.ts";
 
 /** A run's turn. `at` is when the guard last allowed one of its acts, and `bootId` what its Node reported then. */
@@ -44,7 +43,7 @@ const idleMs = 15 * 60_000;
 export function turnsGuard(
   ports: Pick<Ports, "cluster" | "inventory" | "policy">,
   { clock, specs = [], store }: Pick<RuntimeContext, "clock" | "specs" | "store">,
-): Guard {
+): BuiltinGuard {
   const { cluster, inventory, policy } = ports;
   const records = createRecords<{ readonly uses: readonly Turn[] }>(store.kv, "reservations");
   const isBySite = createIsBySite(specs);

@@ -5,7 +5,6 @@ import {
   cached,
   createRecords,
   filterAsync,
-  type Guard,
   lastAct,
   type PowerSeen,
   powerRecord,
@@ -17,7 +16,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { isPreflight, wakesFirst } from "../rules/acts.ts";
-import { type Answer, allow, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { createWattsTally, peakWatts, type WattsLimits } from "../rules/watts.ts";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
@@ -46,7 +45,7 @@ export function wattsGuard(
   limits: WattsLimits,
   runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture" | "store">,
   ports: Pick<Ports, "inventory" | "power">,
-): Guard {
+): BuiltinGuard {
   const { claims, clock, ledger, picture } = runtime;
   const { inventory, power } = ports;
   const records = () => createRecords<readonly Share[]>(runtime.store.kv, "capacity");

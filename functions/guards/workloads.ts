@@ -1,11 +1,11 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { ActIntent, Guard } from "#events";
+import type { ActIntent } from "#events";
 import { byOperator, disrupts, isConfirmedCorrection, recovers, takesDown } from "../rules/acts.ts";
-import { allow, ask, refuse } from "../rules/verdict.ts";
+import { allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless an operator confirms the machine's name in the request. */
-export function selfProtectionGuard(inventory: Inventory): Guard {
+export function selfProtectionGuard(inventory: Inventory): BuiltinGuard {
   const concerns = (intent: ActIntent) => inventory.machine(intent.machine).carriesLightsout && disrupts(intent);
   return {
     name: "self-protection",
@@ -21,7 +21,7 @@ export function selfProtectionGuard(inventory: Inventory): Guard {
 }
 
 /** Asks for approval for machines that are declared as pets or run pet pods. */
-export function petGuard(options: { inventory: Inventory; pods: (machine: string) => Promise<readonly PodView[]> }): Guard {
+export function petGuard(options: { inventory: Inventory; pods: (machine: string) => Promise<readonly PodView[]> }): BuiltinGuard {
   return {
     name: "pet",
     concerns: disrupts,

@@ -22,7 +22,7 @@ import {
 import type { Member } from "../fleet/fleet.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { durationsOf } from "../outages/durations.ts";
-import { isFault } from "../readiness/problems.ts";
+import { isFault } from "../readiness/classify.ts";
 import { lastReadiness } from "../readiness/survey.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import { type FleetSources, nodesSeen } from "./fleet-view.ts";

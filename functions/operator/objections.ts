@@ -1,9 +1,12 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Guard } from "#events";
+import type { ReasonKey } from "../readiness/rules/reasons.ts";
 import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
+
+type Limit = Objection & { readonly code: ReasonKey };
 
 /** Returns a function that lists the limits of a machine's power method, and then the objections of the guards. */
 export function createObjections(look: FleetView, guards: readonly Guard[], only?: Prospect): (machine: Machine) => Promise<Objection[]> {
@@ -18,7 +21,7 @@ export function createObjections(look: FleetView, guards: readonly Guard[], only
   };
 }
 
-const ofUnprovenOutlets = (machine: Machine): Objection => ({
+const ofUnprovenOutlets = (machine: Machine): Limit => ({
   against: hasOnlyOutlets(machine) ? ["recovery", "off"] : ["recovery"],
   guard: "mains",
   says: "ask",
@@ -27,7 +30,7 @@ const ofUnprovenOutlets = (machine: Machine): Objection => ({
 });
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
-async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Objection[]> {
+async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Limit[]> {
   if (!bmc) {
     const reason = "it has no BMC: Lightsout monitors it, but you must power it on and off manually";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];

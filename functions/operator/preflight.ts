@@ -12,6 +12,7 @@ import {
   verdictOfError,
 } from "#events";
 import { preflightRun } from "../rules/acts.ts";
+import { isRestart } from "../rules/budget.ts";
 
 /**
  * What a person wants to know in advance: whether Lightsout could recover the machine by itself, and whether they could switch it off or
@@ -43,6 +44,12 @@ const cases: readonly Case[] = [
   { prospect: "on", on: powerOnRequested as unknown as EventDefinition, verb: "power-on", person: true },
 ];
 
+/** The function that recovers lost machines: the built-in one, its replacement, or else another that restarts them. */
+export function recoveryIn(specs: readonly FunctionSpec[]): FunctionSpec | undefined {
+  const able = specs.filter(({ acts, on }) => on.type === nodeLost.type && acts.some(isRestart));
+  return able.find(({ own }) => own !== "added") ?? able[0];
+}
+
 /** The guard `lost` can only judge a machine that is lost: it would object to every healthy one. */
 const later = ["lost"];
 
@@ -56,7 +63,7 @@ export function createPreflight(
 ): (machine: string) => Promise<readonly Objection[]> {
   const asked = previews(guards).filter(({ name }) => !later.includes(name));
   const known = cases.flatMap((one) => {
-    const spec = specs.find(({ on, acts }) => on === one.on && acts.includes(one.verb));
+    const spec = one.prospect === "recovery" ? recoveryIn(specs) : specs.find(({ on, acts }) => on === one.on && acts.includes(one.verb));
     return spec && (only === undefined || only === one.prospect) ? [{ ...one, spec }] : [];
   });
   return async (machine) => {

@@ -2,6 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { isStale, type Verdict } from "../recovery/rules/evidence.ts";
+import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
 
 /** The ports that are used to find out whether a machine is lost. */
 export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os"> & Partial<Pick<Ports, "history">>;
@@ -51,10 +52,9 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   if (typeof activity === "string" && !bmc && !mains)
     return { is: "lost", why: `${gone}; kubelet and Talos not responding, and it has no BMC` };
   if (typeof activity === "string") return { is: "silent", why: activity };
-  if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
-  if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
   const early = activity.stagedUpdate === undefined ? ports.history?.evidence?.suspects.get(machine)?.verdict() : undefined;
-  if (activity.booting && early !== "restarting") return { is: "alive", why: `it is booting: ${activity.raw}` };
+  const hindrance = hindranceOfActivity(activity, early === "restarting");
+  if (hindrance) return { is: "alive", why: hindrance.why };
   if (signs.some(({ refused }) => refused))
     return {
       is: "lost",
@@ -79,12 +79,9 @@ export function findingOfNode(node: NodeView | undefined, seenToGo: boolean): Lo
 
 /** The error for a machine without a known address: it cannot be probed, so its silence proves nothing. */
 export const nobodyToAsk = (machine: string): DeviceError =>
-  new DeviceError(
-    "LO_TALOS_UNREACHABLE",
-    { target: machine, operation: "look for signs of life", effect: "none" },
-    "the address of its operating system is not known",
-    { hint: "Set its address in lightsout.yaml" },
-  );
+  new DeviceError("LO_TALOS_UNREACHABLE", { target: machine, operation: "look for signs of life", effect: "none" }, withoutAddress.why, {
+    hint: "Set its address in lightsout.yaml",
+  });
 
 /** How long a boot may take before it counts as overdue: `max(5 m, 1.5 × its boot time)`. */
 export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>

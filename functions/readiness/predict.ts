@@ -4,73 +4,72 @@ import {
   bucketCopy,
   controllerHealth,
   failedRevival,
+  healthyRecord,
   isBroken,
-  nodeLost,
   type PowerFailure,
-  type ProblemKind,
   pausesIn,
   worstVerdict,
 } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
-import { trustNow } from "../fleet/restrictions.ts";
-import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { isOnTrial, type Trial, trialRecord } from "../fleet/trials.ts";
+import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
+import { isOnTrial, trialRecord } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
-import type { Objection } from "../operator/preflight.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { type Objection, recoveryIn } from "../operator/preflight.ts";
+import { hindranceOfDiagnosis, withoutAddress } from "../recovery/rules/preconditions.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-
-/** A guard's objection, or a dependency that has failed. */
-interface Obstacle extends Pick<Objection, "reason" | "says"> {
-  readonly code: string;
-  /** A reading is missing, so the real recovery may find something else. */
-  readonly isUnknown?: boolean;
-}
+import { faultsRecord, isUnusable } from "../supervision/records.ts";
+import { createClassifier, type Unready } from "./classify.ts";
+import { createObstacles, type Obstacle } from "./obstacles.ts";
+import { hindranceRecord } from "./records.ts";
 
 const states = { refuse: "blocked", observe: "observe", wait: "blocked", ask: "ask" } as const;
-const recovers: Readiness = { state: "recover" };
 
 /** While one of these problems is urgent, this instance recovers no machine. */
-const siteWide: readonly ProblemKind[] = ["store", "clock", "kubeconfig", "rbac"];
+const siteWide = ["store", "clock", "kubeconfig", "rbac"] as const;
 
 /**
  * Returns a function that predicts what happens if a machine hangs now. The guards decide, in the order in which a run weighs their
- * verdicts. It adds only what a recovery needs before it can ask them: a watched Node, a BMC that can be read, a cluster that accepts
- * writes, and a machine that other work does not occupy.
+ * verdicts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be read, the
+ * preconditions of a loss, a cluster that accepts writes, and a machine that other work does not occupy.
  */
 export function createPrediction(look: FleetView): (facts: MachineFacts, objections: readonly Objection[]) => Promise<Readiness> {
-  const ofSite = readinessOfSite(look);
+  const ofSite = unreadySite(look);
   const obstacleOf = createObstacles(look);
+  const classify = createClassifier(look.runtime);
   let stored: Promise<Stored> | undefined;
-  return async (facts, objections) => {
+
+  const find = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
     const { entry, machine, node, power } = facts;
     if (!shouldServe(facts))
       return entry.want === "off" && !entry.asleep
-        ? { state: "blocked", code: "off", reason: "it is meant to be off" }
-        : { state: "blocked", code: "asleep", reason: "it is asleep" };
+        ? { state: "blocked", key: "off", reason: "it is meant to be off" }
+        : { state: "blocked", key: "asleep", reason: "it is asleep" };
     if (ofSite) return ofSite;
-    if (!node) return { state: "blocked", code: "no-node", reason: "it has no Node, so Lightsout cannot see whether it hangs" };
+    stored ??= readStored(look);
+    const { ofEtcd, ofFunction, seen } = await stored;
+    if (!node) {
+      const key = healthyRecord.in(seen, machine.name) && !facts.run ? "no-node/deleted" : "no-node";
+      return { state: "blocked", key, reason: "it has no Node, so Lightsout cannot see whether it hangs" };
+    }
+    if (ofFunction) return ofFunction;
 
     const failure = look.silent.get(machine.name);
     const isUnread = !look.isLive && (machine.bmc ? !power?.bmc && !power?.identityError : machine.mains && !power);
     const ofPower = failure ? failedPower(facts, failure) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    stored ??= readStored(look);
-    const { ofEtcd, paused, seen } = await stored;
-    if (paused) return paused;
-    const ofWork = occupiedBy(facts, trialRecord.in(seen, machine.name));
-    if (relevant.length === 0 && !ofPower && !ofWork && !ofEtcd) return recovers;
-    const obstacles = [ofPower || undefined, ofWork];
-    for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection));
-    const worst = worstVerdict([...obstacles, ofEtcd].filter((obstacle) => obstacle !== undefined));
-    return worst ? { state: worst.isUnknown ? "unknown" : states[worst.says], code: worst.code, reason: worst.reason } : recovers;
+    const obstacles = [ofPower || undefined, occupiedBy(facts, seen)];
+    for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
+    obstacles.push(ofEtcd, unmetPrecondition(facts, look, seen), ofPower ? undefined : hindranceOfBmc(facts, seen));
+    const worst = worstVerdict(obstacles.filter((obstacle) => obstacle !== undefined));
+    return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
   };
+  return async (facts, objections) => classify(facts.machine.name, await find(facts, objections));
 }
 
 /** What is read once for all machines. */
 interface Stored {
-  readonly paused: Readiness | undefined;
+  readonly ofFunction: Unready | undefined;
   readonly ofEtcd: Obstacle | undefined;
   readonly seen: BucketCopy<"seen">;
 }
@@ -79,69 +78,74 @@ async function readStored({ runtime }: FleetView): Promise<Stored> {
   const alarm = (await lastEtcdReading(runtime))?.lastAlarms[0]?.alarm;
   const reason = `etcd has the alarm ${alarm} and accepts no writes, so no Node can be marked as lost or cordoned`;
   return {
-    ofEtcd: alarm && { says: "wait", code: "etcd-alarm", reason },
-    paused: await readPaused(runtime),
+    ofEtcd: alarm && { says: "wait", key: "etcd-alarm", reason },
+    ofFunction: await unreadyFunction(runtime),
     seen: await bucketCopy(runtime.picture, "seen"),
   };
 }
 
-/** The readiness of all machines while the function that recovers them is paused. */
-async function readPaused({ picture, specs }: FleetView["runtime"]): Promise<Readiness | undefined> {
-  const pauseOf = await pausesIn(picture);
-  const paused = specs.find(({ id, on, own }) => on === nodeLost && own !== "added" && pauseOf(id)?.isPaused);
-  return paused && { state: "blocked", code: "paused", reason: `the function ${paused.id} is paused` };
+/** Why the function that recovers machines would not run. */
+async function unreadyFunction({ picture, specs }: FleetView["runtime"]): Promise<Unready | undefined> {
+  const id = recoveryIn(specs)?.id;
+  if (id === undefined) return { state: "blocked", key: "no-function", reason: "no function restarts a machine after node-lost" };
+  const [pauseOf, faults = {}] = await Promise.all([pausesIn(picture), faultsRecord.inPicture(picture)]);
+  const pause = pauseOf(id);
+  const fault = Object.values(faults).find((one) => one.function === id && isUnusable(one, pause));
+  if (fault || (pause?.isPaused && pause.disabledCode !== undefined)) {
+    const state = fault?.is === "not-loaded" ? "cannot be loaded" : "is disabled";
+    return { state: "blocked", key: "function-disabled", reason: `the function ${id} ${state}` };
+  }
+  return pause?.isPaused ? { state: "blocked", key: "paused", reason: `the function ${id} is paused` } : undefined;
 }
 
 /** Why no new recovery would start for this machine now. */
-function occupiedBy({ incident, now, run }: MachineFacts, trial: Trial | undefined): Obstacle | undefined {
-  if (incident) return { says: "wait", code: "lost", reason: "it has already failed, and is not back in service yet" };
+function occupiedBy({ incident, machine, now, run }: MachineFacts, seen: Stored["seen"]): Obstacle | undefined {
+  if (incident)
+    return { says: "wait", key: "lost", reason: "it has already failed, and is not back in service yet", since: incident.openedAt };
   if (run?.status === "parked")
-    return { says: "wait", code: "parked", reason: `its ${run.function} run is paused until you report the outcome` };
-  if (!isOnTrial(trial, now)) return undefined;
-  return { says: "wait", code: "trial", reason: "a recovery would wait until its configuration trial has ended" };
+    return { says: "wait", key: "parked", reason: `its ${run.function} run is paused until you report the outcome` };
+  if (!isOnTrial(trialRecord.in(seen, machine.name), now)) return undefined;
+  return { says: "wait", key: "trial", reason: "a recovery would wait until its configuration trial has ended" };
 }
 
-/** The readiness of all machines, if a loss would not even start a recovery. */
-function readinessOfSite({ nodes, ports, runtime }: FleetView): Readiness | undefined {
-  const problem = runtime.localProblems.all().find(({ kind, severity }) => severity === "urgent" && siteWide.includes(kind));
-  if (problem) return { state: "blocked", code: problem.kind, reason: problem.what };
+/** Why the machine would not count as lost if it fell silent. */
+function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stored["seen"]): Obstacle | undefined {
+  const { health, machine, node, run } = facts;
+  const ofDiagnosis = health?.trouble && hindranceOfDiagnosis(statusOf(facts).diagnosis);
+  const unmet = ports.os.hasAddress?.(machine.name) === false ? withoutAddress : ofDiagnosis;
+  if (unmet) return { says: "wait", key: unmet.code, reason: unmet.why };
+  if (node?.ready === "true" || healthyRecord.in(seen, machine.name)) return undefined;
+  // A run that installs the machine has its own timeout.
+  return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
+}
+
+function hindranceOfBmc({ machine }: MachineFacts, seen: Stored["seen"]): Obstacle | undefined {
+  const found = hindranceRecord.in(seen, machine.name);
+  return found && { says: "wait", key: found.code, reason: found.why, since: found.since, isUnknown: found.code === "bmc-activity" };
+}
+
+/** Why no loss would even be detected. */
+function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined {
+  for (const { kind, severity, what } of runtime.localProblems.all()) {
+    const key = siteWide.find((one) => one === kind);
+    if (key && severity === "urgent") return { state: "blocked", key, reason: what };
+  }
   if (ports.cluster.absent)
-    return { state: "blocked", code: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
-  if (!runtime.specs.some(({ on }) => on.type === nodeLost.type))
-    return { state: "blocked", code: "no-function", reason: "no function handles node-lost" };
-  if (!nodes) return { state: "unknown", code: "cluster", reason: "the Kubernetes API cannot be read" };
+    return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
+  if (!nodes) return { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
   // Another instance may still detect a loss.
   const broken = controllerHealth(runtime).find((health) => health.name === "recovery" && isBroken(health));
-  return broken && { state: "unknown", code: "controller", reason: `Lightsout cannot ${broken.task}` };
+  return broken && { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
 }
 
 function failedPower({ entry, machine, power }: MachineFacts, { cause, why }: PowerFailure): Obstacle {
-  const code = `bmc-${cause ?? "unreachable"}`;
+  const key = `bmc-${cause ?? "unreachable"}` as const;
   // If a BMC fails, the recovery asks for approval to use the outlets, unless that was tried already.
-  if (machine.mains && !isCutByOutlets(machine) && !failedRevival(entry, power)) return { says: "ask", code, reason: why };
-  return { says: "wait", code, reason: why, isUnknown: cause !== "login" && cause !== "certificate" };
+  if (machine.mains && !isCutByOutlets(machine) && !failedRevival(entry, power)) return { says: "ask", key, reason: why };
+  return { says: "wait", key, reason: why, isUnknown: cause !== "login" && cause !== "certificate" };
 }
 
 const unreadPower = ({ isStale, readAt }: FleetView): Obstacle =>
   isStale
-    ? { says: "wait", code: "stale", reason: `power states were last read at ${readAt}`, isUnknown: true }
-    : { says: "wait", code: "unread", reason: "its power state and identity have not been read yet", isUnknown: true };
-
-/** Returns a function that gives an objection the code of its cause, where one guard has several. */
-function createObstacles({ ports, runtime }: FleetView): (machine: string, objection: Objection) => Promise<Obstacle> {
-  const isSmall = controlPlanesOf(ports).length <= 2;
-  const talosconfig = runtime.localProblems.all().find(({ kind }) => kind === "talosconfig");
-  return async (machine, { guard, code = guard, reason, says }) => {
-    if (code === "unchecked") return { says, code, reason: `${guard}: ${reason}`, isUnknown: true };
-    // The guard's own text is about a machine that is really lost, and offers to power-cycle it.
-    if (guard === "burst")
-      return { says, code, reason: "other machines stopped responding recently, and the failures might share a cause" };
-    if (guard === "identity") return { says, code: says === "ask" ? "identity-unverified" : guard, reason };
-    if (guard === "trust" && says === "ask" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
-      return { says, code: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };
-    if (guard !== "quorum") return { says, code, reason };
-    if (says !== "wait") return { says, code: says === "refuse" ? "role" : "no-etcd-access", reason };
-    if (talosconfig) return { says, code: talosconfig.kind, reason: `${reason}. ${talosconfig.what}` };
-    return { says, code: isSmall ? "few-control-planes" : code, reason };
-  };
-}
+    ? { says: "wait", key: "stale", reason: `power states were last read at ${readAt}`, isUnknown: true }
+    : { says: "wait", key: "unread", reason: "its power state and identity have not been read yet", isUnknown: true };

@@ -1,55 +1,17 @@
-import type { Readiness } from "#adapters/operator/port.ts";
 import { type Advice, lightsout, type Problem, patienceMs, sameUuid } from "#events";
 import { statusOf } from "../fleet/status.ts";
 import { replacedBoard } from "../rules/identity.ts";
+import { isFault } from "./classify.ts";
+import { reasonOf } from "./rules/reasons.ts";
 import type { Surveyed } from "./survey.ts";
 
-interface Cause {
-  /** Follows the names of the machines. */
-  readonly what: string;
-  readonly afterMs?: number;
-  advice(first: Surveyed, all: readonly Surveyed[]): Advice;
+function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
+  const { name } = first.facts.machine;
+  const { code } = first.readiness;
+  if (code === "drill-lapsed") return { commands: [lightsout("drill", name), lightsout("machines")] };
+  if (code === "budget") return { commands: [lightsout("runs"), lightsout("why", name)] };
+  return { commands: [lightsout("doctor"), lightsout("why", name)], ...(code === "identity" && identityFix(first, all)) };
 }
-
-const investigate = ({ facts }: Surveyed): Advice => ({ commands: [lightsout("doctor"), lightsout("why", facts.machine.name)] });
-
-/** The causes that nobody chose and that only the survey finds, by code. */
-const causes: Readonly<Record<string, Cause>> = {
-  identity: {
-    what: "cannot be recovered: the identity check fails, so every action is refused",
-    // A BMC's identity is read only every ten minutes.
-    afterMs: 60_000,
-    advice: (first, all) => ({ ...investigate(first), ...identityFix(first, all) }),
-  },
-  role: { what: "cannot be recovered: the inventory and Kubernetes disagree about the role", advice: investigate },
-  // Later than the problems of the etcd controller, which name the member and replace this one.
-  quorum: { what: "cannot be recovered: etcd could lose its quorum", afterMs: 12 * 60_000, advice: investigate },
-  unchecked: { what: "may not be recoverable: a guard cannot read its data", advice: investigate },
-  "drill-lapsed": {
-    what: "will not be recovered without approval: the last drill is no longer valid",
-    afterMs: 60_000,
-    advice: ({ facts }) => ({ commands: [lightsout("drill", facts.machine.name), lightsout("machines")] }),
-  },
-};
-
-/** The codes of failed dependencies whose own controllers report them. */
-const reportedElsewhere = [
-  "bmc-login",
-  "bmc-certificate",
-  "bmc-error",
-  "bmc-unreachable",
-  "etcd-alarm",
-  "paused",
-  "kubeconfig",
-  "rbac",
-  "talosconfig",
-  "store",
-  "clock",
-];
-
-/** Whether something has failed or is unknown, as opposed to a setting, a limit of the hardware, or a wait that ends by itself. */
-export const isFault = ({ code = "", state }: Readiness): boolean =>
-  state === "unknown" || Object.hasOwn(causes, code) || reportedElsewhere.includes(code);
 
 /** Whether the machine serves and nobody works on it. Any other has its own problem, or a person knows of it. */
 function isUndisturbed({ facts }: Surveyed): boolean {
@@ -57,29 +19,26 @@ function isUndisturbed({ facts }: Surveyed): boolean {
   return node === "ready" && !diagnosis && !facts.run && !facts.hold;
 }
 
-/** The machines with a fault. A control plane that is down or being worked on blocks the others, which is no fault of theirs. */
-export function withFaults(surveyed: readonly Surveyed[]): Surveyed[] {
-  const isQuorumExpected = surveyed.filter(({ facts }) => facts.machine.role === "control-plane").every(isUndisturbed);
-  return surveyed.filter(({ readiness }) => isFault(readiness) && (readiness.code !== "quorum" || isQuorumExpected));
-}
-
-/** One problem for each cause that leaves serving machines unprotected. */
+/** One problem for each fault that leaves serving machines unprotected, unless another controller lists it. */
 export function readinessProblems(surveyed: readonly Surveyed[]): Problem[] {
-  const serving = withFaults(surveyed).filter(({ facts }) => facts.node?.ready === "true");
+  const isQuorumExpected = surveyed.filter(({ facts }) => facts.machine.role === "control-plane").every(isUndisturbed);
+  const serving = surveyed.filter(({ facts, readiness }) => isFault(readiness) && facts.node?.ready === "true");
   return [...Map.groupBy(serving, ({ readiness }) => readiness.code ?? "")].flatMap(([code, group]): Problem[] => {
-    const cause = causes[code];
+    const reason = reasonOf(code);
     const [first] = group;
-    if (!cause || !first) return [];
+    if (!first || !("report" in reason) || reason.report === "elsewhere" || (code === "quorum" && !isQuorumExpected)) return [];
+    const { afterMs = patienceMs, hands, what } = reason.report;
     const { name } = first.facts.machine;
     return [
       {
         ...(code === "quorum" ? { kind: code } : { kind: "unprotected", subject: code }),
         severity: "normal",
         machines: group.map(({ facts }) => facts.machine.name),
-        what: `${group.length === 1 ? name : `${group.length} machines`} ${cause.what}`,
+        what: `${group.length === 1 ? name : `${group.length} machines`} ${what}`,
         why: `${group.length === 1 ? "" : `${name}: `}${first.readiness.reason}`,
-        ...cause.advice(first, surveyed),
-        afterMs: cause.afterMs ?? patienceMs,
+        ...(hands !== undefined && { hands }),
+        ...adviceFor(first, surveyed),
+        afterMs,
       },
     ];
   });

@@ -1,9 +1,9 @@
-import { type OperatorApi, type Readiness, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
-import { type Clock, controllerHealth, createRuns, explain, isBroken, listed, mapInSlices, withinOr } from "#events";
+import { type OperatorApi, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
+import { type AttentionEntry, type Clock, controllerHealth, createRuns, explain, isBroken, listed, mapInSlices, withinOr } from "#events";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
-import { withFaults } from "./problems.ts";
-import { type Surveyed, type SurveySources, surveyReadiness } from "./survey.ts";
+import { isFault, readinessFor } from "./classify.ts";
+import { type Surveyed, type SurveySources, servesUnprotected, surveyReadiness } from "./survey.ts";
 
 const storeTimeoutMs = 3000;
 /** Longer than the survey waits for Kubernetes and etcd. */
@@ -25,9 +25,9 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   // Without the store, the fleet picture would go on showing old readings.
   const fleet = store.ok ? await attempt(clock, surveyTimeoutMs, readFleet()) : {};
   const [surveyed, runs, freeze] = fleet.value ?? [];
-  const unread: Required<Readiness> = store.ok
-    ? { state: "unknown", code: "unchecked", reason: `Lightsout cannot read the state of its machines: ${fleet.error}` }
-    : { state: "blocked", code: "store", reason: `Lightsout cannot use its store: ${store.detail}` };
+  const unread = store.ok
+    ? readinessFor({ state: "unknown", key: "unchecked", reason: `Lightsout cannot read the state of its machines: ${fleet.error}` })
+    : readinessFor({ state: "blocked", key: "store", reason: `Lightsout cannot use its store: ${store.detail}` });
 
   const names = ports.inventory.machines().map(({ name }) => name);
   const groups = surveyed ? groupsOf(surveyed) : [{ ...unread, machines: names }];
@@ -35,14 +35,18 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const controllers = controllerHealth(runtime);
   const broken = controllers.find(isBroken);
   const services = await mapInSlices(clock, surveyed ?? [], ({ facts }) => serviceOf(facts));
+  const open = problems.filter(({ severity }) => severity !== "news");
+  const problem = open.find((entry) => !isDrift(entry));
+  const drift = open.find(isDrift);
   const finding = [
     !surveyed && unread.reason,
-    problems.find(({ severity }) => severity !== "news")?.what,
+    problem?.what,
     broken && `Lightsout cannot ${broken.task}`,
     runs?.some(waitsForPerson) && "A run is waiting for your decision",
     freeze && `Everything is frozen: ${freeze.reason}`,
     surveyed && findingOfFleet(surveyed, services),
   ].find((text) => typeof text === "string");
+  const headline = [finding, unprotectedText(surveyed ?? [], problem), finding === undefined && drift?.what];
 
   const machines = { total: names.length, serving: 0, notServing: 0, off: 0, unknown: surveyed ? 0 : names.length };
   for (const service of services) machines[service] += 1;
@@ -51,8 +55,8 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   return {
     site,
     now: new Date(clock.now()).toISOString(),
-    ok: finding === undefined,
-    summary: finding ?? "Nothing needs attention",
+    ok: finding === undefined && !drift,
+    summary: headline.filter((text) => typeof text === "string").join(". ") || "Nothing needs attention",
     machines,
     readiness,
     unprotected: groups.filter(({ state }) => state !== "recover"),
@@ -64,6 +68,18 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
       controllers: controllers.map(({ failure, name, state }) => ({ name, state, ...(failure && { why: failure.why }) })),
     },
   };
+}
+
+const isDrift = ({ kind }: AttentionEntry): boolean => kind === "drift" || kind === "firmware-drift";
+
+/** Says how many serving machines are not protected, unless the problem in the headline is about just that. */
+function unprotectedText(surveyed: readonly Surveyed[], problem: AttentionEntry | undefined): string | undefined {
+  const unprotected = surveyed.filter(servesUnprotected);
+  const [first] = unprotected;
+  if (!first || (problem?.kind === "unprotected" && problem.machines.length >= unprotected.length)) return undefined;
+  const codes = listed([...new Set(unprotected.flatMap(({ readiness }) => readiness.code ?? []))]);
+  const subject = unprotected.length === 1 ? `${first.facts.machine.name} is` : `${unprotected.length} serving machines are`;
+  return `${subject} not protected by automatic recovery (${codes})`;
 }
 
 /** A value, or why it could not be read. */
@@ -90,7 +106,7 @@ function serviceOf(facts: MachineFacts): Service {
 }
 
 function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
-  const groups = Map.groupBy(surveyed, ({ readiness }) => `${readiness.state} ${readiness.code}`);
+  const groups = Map.groupBy(surveyed, ({ readiness }) => `${readiness.state} ${readiness.code} ${readiness.class}`);
   return [...groups.values()]
     .flatMap((group) => (group[0] ? { ...group[0].readiness, machines: group.map(({ facts }) => facts.machine.name) } : []))
     .toSorted((one, other) => readinessStates.indexOf(other.state) - readinessStates.indexOf(one.state));
@@ -101,6 +117,6 @@ function findingOfFleet(surveyed: readonly Surveyed[], services: readonly Servic
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
   const down = surveyed.filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isPlanned(facts));
   if (down.length > 0) return `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}`;
-  const [fault] = groupsOf(withFaults(surveyed));
+  const [fault] = groupsOf(surveyed.filter(({ readiness }) => isFault(readiness)));
   return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
 }

@@ -1,10 +1,11 @@
 import type { Readiness } from "#adapters/operator/port.ts";
 import { type FleetPicture, type Guard, mapInSlices, type RuntimeContext } from "#events";
-import type { MachineFacts } from "../fleet/status.ts";
+import { type MachineFacts, shouldServe } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "../operator/fleet-view.ts";
 import { createObjections } from "../operator/objections.ts";
 import { readShownFacts } from "../operator/shown-facts.ts";
 import type { VerdictCache } from "../operator/verdict-cache.ts";
+import { readinessFor } from "./classify.ts";
 import { createPrediction } from "./predict.ts";
 
 /** The fleet, and the guards that would judge its recoveries. */
@@ -19,6 +20,10 @@ export interface Surveyed {
   readonly facts: MachineFacts;
   readonly readiness: Readiness;
 }
+
+/** Whether a machine is in service and would not be recovered automatically, for whatever reason. */
+export const servesUnprotected = ({ facts, readiness }: Surveyed): boolean =>
+  readiness.state !== "recover" && facts.node?.ready === "true" && shouldServe(facts);
 
 /** Predicts the recovery of every machine from the fleet picture. It asks no BMC. */
 export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[]> {
@@ -43,7 +48,7 @@ type Instance = Pick<RuntimeContext, "clock" | "picture">;
 /** By instance. Not a field of `RuntimeContext`, because that type is public. */
 const lastSurveys = new WeakMap<FleetPicture, { readonly at: number; readonly byMachine: ReadonlyMap<string, Readiness> }>();
 const staleMs = 10 * 60_000;
-const stale: Readiness = { state: "unknown", code: "stale", reason: "its readiness has not been checked recently" };
+const stale = readinessFor({ state: "unknown", key: "stale", reason: "its readiness has not been checked recently" });
 
 /** Keeps a survey in memory for the metrics and the dashboard, which are read too often to make their own. */
 export function keepSurvey({ clock, picture }: Instance, surveyed: readonly Surveyed[]): void {

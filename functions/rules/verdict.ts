@@ -1,10 +1,14 @@
-import type { ActIntent, Verdict } from "#events";
+import type { ActIntent, Guard, Verdict } from "#events";
+import type { GuardName, ReasonKey } from "../readiness/rules/reasons.ts";
+
+/** A guard whose objections have a class in the table of reasons. */
+export type BuiltinGuard = Guard & { readonly name: GuardName };
 
 export type Answer = Omit<Verdict, "guard">;
 
 export const allow = (reason: string): Answer => ({ says: "allow", reason });
-/** @param code tells this reason apart from the others of its guard */
-export const refuse = (reason: string, code?: string): Answer => ({ says: "refuse", ...(code && { code }), reason });
+/** @param code tells this reason apart from the others of its guard. Readiness shows `unproven` as `identity` */
+export const refuse = (reason: string, code?: ReasonKey | "unproven"): Answer => ({ says: "refuse", ...(code && { code }), reason });
 /** @param behind the run that must end first */
 export const wait = (reason: string, behind?: string): Answer => ({ says: "wait", reason, ...(behind !== undefined && { behind }) });
 export const ask = (reason: string): Answer => ({ says: "ask", reason });

@@ -25,6 +25,10 @@ export interface FileFault {
 /** The faults by file name. The empty name stands for the process as a whole. */
 export const faultsRecord = singleRecord<Readonly<Record<string, FileFault>>>("seen", "functions.faults");
 
+/** Whether the fault keeps the file's function from running. */
+export const isUnusable = (fault: FileFault, pause: PauseSetting | undefined): boolean =>
+  fault.is === "not-loaded" || (fault.is === "disabled" && !isResumed(fault, pause));
+
 /** Whether a person has resumed the function since its fault. */
 export const isResumed = ({ since }: FileFault, pause: PauseSetting | undefined): boolean =>
   pause !== undefined && !pause.isPaused && pause.since >= since;

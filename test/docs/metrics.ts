@@ -7,7 +7,12 @@ import { files, read } from "./pages.ts";
 
 const since = "2026-01-01T00:00Z";
 const hardware = { system: "ok", faults: [{ kind: "fan", health: "failed" }], firmware: { bios: "1" }, readAt: since };
-const machine = { ...everyFigure.fleet.machines[0], hardware, readiness: { state: "ask" }, diagnosis: { code: "unknown", since } };
+const machine = {
+  ...everyFigure.fleet.machines[0],
+  hardware,
+  readiness: { state: "ask", class: "chosen" },
+  diagnosis: { code: "unknown", since },
+};
 const figures = {
   ...everyFigure,
   controllers: [{ name: "power", lastSuccessAt: 1 }],

@@ -67,7 +67,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", () => {
   test("on a phone, a person approves a recovery after a lost connection, and watches it to its end", async () => {
     const line = await startLine(lab.lightsout.url);
     const page = await open("operator", "", phone, line.url);
-    await sees(page, "All well.");
+    await sees(page, "serving machines are not protected by automatic recovery.");
     lab.rack.host("gpu").faults.hang = true;
     await sees(page, "Force off through the BMC");
     expect(await page.getByLabel("Approval request").innerText()).toMatch(/no firmware activity[\s\S]*ago[\s\S]*Why approval is needed/);

@@ -22,7 +22,7 @@ export function statusCommand(program: Command, shell: Shell): void {
 }
 
 function checkLine({ ok, problems, summary }: SiteStatus): string {
-  const others = problems.filter(({ severity, what }) => severity !== "news" && what !== summary).length;
+  const others = problems.filter(({ severity, what }) => severity !== "news" && !summary.includes(what)).length;
   return `${ok ? "OK" : "PROBLEM"}: ${summary}${others > 0 ? ` (and ${others} more)` : ""}`;
 }
 

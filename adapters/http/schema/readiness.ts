@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type Readiness, readinessStates, type SiteStatus } from "../../operator/readiness.ts";
+import { type Readiness, readinessClasses, readinessStates, type SiteStatus } from "../../operator/readiness.ts";
 import { component, rows } from "./component.ts";
 import { attentionEntry } from "./fleet.ts";
 import { runSummary, timestamp } from "./run.ts";
@@ -10,6 +10,7 @@ export const readiness = component<Readiness>()(
     .strictObject({
       state: z.enum(readinessStates),
       code: z.string().exactOptional().describe("the cause, such as identity or bmc-login; later releases may add codes"),
+      class: z.enum(readinessClasses).exactOptional().describe("the kind of cause; only a fault needs attention"),
       reason: z.string().exactOptional().describe("display text"),
     })
     .describe("what Lightsout would do if the machine hung now"),

@@ -131,8 +131,10 @@ export const machineHelp = {
   },
   unprotected: {
     meaning: "The Node is Ready, but Lightsout could not recover the machine automatically if it failed now.",
-    causes: "Its identity or role differs from the inventory, its last drill is no longer valid, or a guard cannot read its data.",
+    causes:
+      "Its identity or role differs from the inventory, its last drill is no longer valid, a restart budget is used up, its BMC keeps reporting a boot or other work, or a guard cannot read its data.",
     steps: [
+      step("Show the cause, and when a budget is available again", "lightsout why <machine>"),
       step("Find the mismatch", "lightsout doctor <machine>"),
       step("If its mainboard was replaced, accept the new identity", "lightsout replace <machine>"),
       step("If its drill is no longer valid, repeat it. This restarts the machine", "lightsout drill <machine>"),

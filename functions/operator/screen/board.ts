@@ -14,8 +14,8 @@ import {
   settingsOf,
 } from "#events";
 import type { Fleet } from "../../fleet/fleet.ts";
-import { isFault } from "../../readiness/problems.ts";
-import { lastReadiness } from "../../readiness/survey.ts";
+import { isFault } from "../../readiness/classify.ts";
+import { lastReadiness, servesUnprotected } from "../../readiness/survey.ts";
 import { inCommon } from "../../rules/storms.ts";
 import { type TraitsById, traitsById } from "../../rules/traits.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
@@ -93,9 +93,11 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     if (tiles.length % 256 === 255) await pause();
     const { machine } = member;
     const readiness = lastReadiness(sources.runtime, machine.name);
+    const facts = factsOf(machine);
     const tile: Tile = {
-      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf, traitsOf),
+      ...tileOf(facts, member, settingsOf(machine, settings).drill !== undefined, versionsOf, traitsOf),
       readiness: readiness?.state,
+      servesUnprotected: (readiness && servesUnprotected({ facts, readiness })) || undefined,
       unprotected: (readiness && isFault(readiness)) || undefined,
     };
     const queued = queue?.get(machine.name);

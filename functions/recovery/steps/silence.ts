@@ -3,6 +3,7 @@ import type { Ports } from "../../define.ts";
 import { answerOrReason, confirmLost, type LossEvidence, type ProbePorts } from "../../probes/lost.ts";
 import { chanceToReturn, nothingAnswers } from "../../rules/journals.ts";
 import { shutdownMs } from "../rules/patience.ts";
+import { hindranceOfDiagnosis } from "../rules/preconditions.ts";
 
 type Waiting = ProbePorts & Pick<Ports, "diagnoses" | "history">;
 type Look = (signal: AbortSignal) => Promise<LossEvidence>;
@@ -71,10 +72,10 @@ async function untilVerdict(machine: string, name: string, inMs: number, step: S
   await step.until(name, isBack, { every, within: `${inMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true });
 }
 
-/** Talos reboots a machine whose configuration stops its boot. The silence during that reboot is no reason for a power cycle. */
 async function unlessMisconfigured(machine: string, found: LossEvidence, { diagnoses }: Waiting): Promise<LossEvidence> {
   const diagnosis = found.is === "lost" || found.is === "silent" ? await diagnoses.of(machine) : undefined;
-  return diagnosis?.code === "configuration-failed" ? { is: "alive", why: diagnosis.summary } : found;
+  const hindrance = hindranceOfDiagnosis(diagnosis);
+  return hindrance ? { is: "alive", why: hindrance.why } : found;
 }
 
 /** What is left of the machine's patience, and whether Lightsout misses the machine. */

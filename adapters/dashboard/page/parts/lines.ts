@@ -61,7 +61,13 @@ export function runLine(run: RunLine): Line {
 }
 
 /** The mark of something that needs a person. */
-export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "ask" : severity === "news" ? "look" : "fault");
+export function markOfEntry(entry: AttentionEntry): Mark {
+  if (entry.run) return "ask";
+  if (entry.severity === "news") return "look";
+  return isDrift(entry) ? "differs" : "fault";
+}
+
+export const isDrift = ({ kind }: AttentionEntry): boolean => kind === "drift" || kind === "firmware-drift";
 
 /** Something that needs a person, with its commands. */
 export function attentionLine(entry: AttentionEntry): Line {

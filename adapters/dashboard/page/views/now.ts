@@ -6,7 +6,7 @@ import { now, people, silentMs, stale } from "../live.ts";
 import { orders, release } from "../orders.ts";
 import { graph } from "../parts/charts.ts";
 import { freezeEntry, freezeTexts } from "../parts/freeze.ts";
-import { attentionLine, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
+import { attentionLine, isDrift, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
 import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
@@ -26,7 +26,8 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
     const found = machines.filter(test);
     return found.length > 1 ? `${count(found.length, "machine")} ${many}.` : found[0] && `${found[0].id} ${one}.`;
   };
-  const entry = attention.find(({ id, severity }) => severity !== "news" && id !== freezeEntry);
+  const due = attention.filter(({ id, severity }) => severity !== "news" && id !== freezeEntry);
+  const entry = due.find((one) => !isDrift(one));
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
     [entry ? markOfEntry(entry) : "fault", entry?.what],
@@ -41,10 +42,19 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
     ["work", run && `${run.says}.`],
     ["unknown", are(({ state }) => state === "unknown", "is in an unknown state", "are in an unknown state")],
     ["unknown", are(({ unprotected }) => unprotected, "may not be recovered if it hangs", "may not be recovered if they hang")],
+    ["look", unprotectedText(machines)],
+    ["differs", due.find(isDrift)?.what],
     ["differs", are(({ versions }) => versions.drift, "does not run its declared version", "do not run their declared versions")],
   ];
   const [is = "check", sentence] = sentences.find(([, text]) => text) ?? [];
   return [is, sentence || "All well."];
+}
+
+/** Says which serving machines would not be recovered automatically, even if somebody chose that. */
+function unprotectedText(machines: readonly Tile[]): string | undefined {
+  const found = machines.filter(({ servesUnprotected }) => servesUnprotected);
+  const subject = found.length > 1 ? `${count(found.length, "serving machine")} are` : `${found[0]?.id} is`;
+  return found[0] && `${subject} not protected by automatic recovery.`;
 }
 
 /** What the lost machines share, or else how many machines do what. */
@@ -65,18 +75,20 @@ function fleetSummary({ common, machines }: Board): string {
 
 /** The headline above a list of problems. */
 function sayProblems(board: Board, due: Board["attention"]): View {
-  const [first] = due;
+  const unprotected = unprotectedText(board.machines);
+  const first = due.find((entry) => !isDrift(entry)) ?? (unprotected ? undefined : due[0]);
   if (!first || isOld()) return undefined;
   const isOneMachine = due.every(({ machines }) => machines.length === 1 && machines[0] === first.machines[0]);
   const subject = isOneMachine ? `${first.machines[0]} needs` : count(due.length, "problem needs", "problems need");
-  return say(markOfEntry(first), `${subject} attention.`, `${fleetSummary(board)} ${otherViewers()}`);
+  return say(markOfEntry(first), `${subject} attention.`, `${unprotected ?? ""} ${fleetSummary(board)} ${otherViewers()}`);
 }
 
 /** The state of the site on top of a view. If that is a freeze, it takes the place of the freeze's banner. */
 export function sayState(board: Board, more = "", buttons?: View): View {
   const [is, sentence] = headline(board);
   const frozen = is === "freeze" && freezeTexts(board);
-  return frozen ? say(is, ...frozen) : say(is, sentence, `${fleetSummary(board)} ${more}`, buttons);
+  const unprotected = is === "look" || isOld() ? undefined : unprotectedText(board.machines);
+  return frozen ? say(is, ...frozen) : say(is, sentence, `${unprotected ?? ""} ${fleetSummary(board)} ${more}`, buttons);
 }
 
 function otherViewers(): string {
@@ -125,7 +137,7 @@ export function Now({ board }: { board: Board }): View {
         ${lines("Upcoming", next.map(nextLine))}
         ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
-        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "differs" ? drillLines(machines) : [])])}
+        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "look" || is === "differs" ? drillLines(machines) : [])])}
       </div>
       <div>
         ${fleet(machines)}

@@ -1,0 +1,64 @@
+import { bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, shareOf } from "#events";
+import type { Ports } from "../define.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { hindranceOfActivity } from "../recovery/rules/preconditions.ts";
+import { hindranceRecord } from "./records.ts";
+
+const roundMs = 2 * 60_000;
+/** An instance with 10,000 machines reads each of them every 40 minutes. */
+const perRound = 500;
+const atOnce = 16;
+
+/**
+ * Reads what a recovery would read first: whether the BMC of a serving machine reports an update, a boot or other work. It stores what it
+ * finds, so that a survey asks no device.
+ */
+export function activityController(
+  runtime: RuntimeContext,
+  { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
+): Controller {
+  const { clock, picture, store } = runtime;
+  const readAt = new Map<string, number>();
+  const startedAt = clock.mono();
+  const ageOf = (machine: string): number => clock.mono() - (readAt.get(machine) ?? startedAt - resyncMs);
+
+  const read = async (machine: string, signal: AbortSignal): Promise<void> => {
+    const found = hindranceOfActivity(await answerOrReason(() => power.of(machine, "to-show").activity(signal)));
+    if (signal.aborted) return;
+    await hindranceRecord.change(store, machine, (known) => {
+      // The reading has recorded a flash, which the firmware controller follows and the guard `firmware` judges.
+      if (!found || found.code === "firmware") return known && null;
+      return known?.code === found.code ? undefined : { ...found, machine, since: clock.now() };
+    });
+  };
+
+  return {
+    name: "activity",
+    task: "check whether BMCs would allow a recovery",
+    runsOn: "share",
+    everyMs: roundMs,
+    // The power controller makes the first contact with a BMC.
+    firstAfterMs: roundMs,
+    async reconcile({ each, signal }): Promise<number | undefined> {
+      const picturedCluster = cluster.seen();
+      if (!picturedCluster?.reachable) return undefined;
+      const [seen, share] = await Promise.all([bucketCopy(picture, "seen"), shareOf(runtime.worker(), store)]);
+      const isReadable = (machine: string): boolean => {
+        const last = powerRecord.in(seen, machine);
+        return inventory.has(machine) && inventory.machine(machine).bmc !== undefined && last?.state === "on" && !last.silent;
+      };
+      const ready = picturedCluster.nodes.flatMap(({ machine, ready }) => (ready === "true" && machine) || []);
+      const serving = new Set(ready.filter(share.isMine).filter(isReadable));
+      const hindered = new Set(hindranceRecord.allIn(seen).flatMap(({ machine }) => (share.isMine(machine) ? machine : [])));
+      await each([...hindered.difference(serving)], atOnce, (machine) => hindranceRecord.change(store, machine, () => null));
+
+      const due = [...serving].filter((machine) => hindered.has(machine) || ageOf(machine) >= resyncMs - roundMs / 2);
+      const oldest = due.toSorted((one, other) => ageOf(other) - ageOf(one)).slice(0, perRound);
+      await each(oldest, atOnce, async (machine) => {
+        readAt.set(machine, clock.mono());
+        await read(machine, signal);
+      });
+      return undefined;
+    },
+  };
+}

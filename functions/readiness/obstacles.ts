@@ -1,0 +1,52 @@
+import type { BucketCopy } from "#events";
+import { flashRecord } from "../firmware/records.ts";
+import { flashOf } from "../firmware/rules/flash.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { trustNow } from "../fleet/restrictions.ts";
+import { shouldServe } from "../fleet/status.ts";
+import type { FleetView } from "../operator/fleet-view.ts";
+import type { Objection } from "../operator/preflight.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import type { Unready } from "./classify.ts";
+import { isReasonKey } from "./rules/reasons.ts";
+
+/** A guard's objection, or a dependency that has failed. */
+export interface Obstacle extends Omit<Unready, "state">, Pick<Objection, "says"> {
+  /** A reading is missing, so the real recovery may find something else. */
+  readonly isUnknown?: boolean;
+}
+
+type Cause = Pick<Obstacle, "key" | "since">;
+
+/** Returns a function that gives an objection the key of its cause, where one guard has several. */
+export function createObstacles(look: FleetView): (machine: string, objection: Objection, seen: BucketCopy<"seen">) => Promise<Obstacle> {
+  const { ports, runtime } = look;
+  const isSmall = controlPlanesOf(ports).length <= 2;
+  const talosconfig = runtime.localProblems.all().find(({ kind }) => kind === "talosconfig");
+  let ofQuorum: Promise<Cause> | undefined;
+  return async (machine, { guard, code = guard, reason, says }, seen) => {
+    if (code === "unchecked") return { says, key: code, reason: `${guard}: ${reason}`, isUnknown: true };
+    // The guard's own text is about a machine that is really lost, and offers to power-cycle it.
+    if (guard === "burst")
+      return { says, key: guard, reason: "other machines stopped responding recently, and the failures might share a cause" };
+    if (guard === "identity") return { says, key: says === "ask" ? "identity-unverified" : guard, reason };
+    if (guard === "trust" && says === "ask" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
+      return { says, key: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };
+    if (guard === "firmware") return { says, key: guard, reason, since: flashOf(flashRecord.in(seen, machine) ?? { machine })?.since };
+    if (guard !== "quorum") return { says, key: isReasonKey(code) ? code : { unclassified: code }, reason };
+    if (says !== "wait") return { says, key: says === "refuse" ? "role" : "no-etcd-access", reason };
+    if (talosconfig) return { says, key: "talosconfig", reason: `${reason}. ${talosconfig.what}` };
+    if (isSmall) return { says, key: "few-control-planes", reason };
+    ofQuorum ??= causeOfQuorum(look);
+    return { says, reason, ...(await ofQuorum) };
+  };
+}
+
+/** A control plane that a person or a run has taken away blocks the others, which is no fault of theirs. */
+async function causeOfQuorum(look: FleetView): Promise<Cause> {
+  const factsOf = await readFacts(look, look);
+  const all = controlPlanesOf(look.ports).map((name) => factsOf(look.ports.inventory.machine(name)));
+  const starts = all.flatMap(({ run }) => (run ? Date.parse(run.startedAt) : []));
+  if (starts.length > 0) return { key: "quorum/work", since: Math.max(...starts) };
+  return { key: all.some((facts) => facts.hold || !shouldServe(facts) || !facts.node) ? "quorum/chosen" : "quorum" };
+}
