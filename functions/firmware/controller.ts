@@ -25,7 +25,7 @@ const atOnce = 16;
 
 /**
  * Follows the known firmware updates to their end, and reports those that last. It also reads the BMCs of Nodes in maintenance, to see a
- * flash before the BMC goes silent. Other machines are not read.
+ * flash before the BMC goes silent. `activityController` reads the others.
  */
 export function firmwareController(
   runtime: RuntimeContext,

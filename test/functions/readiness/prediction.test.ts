@@ -51,10 +51,14 @@ test("the table, the dashboard, the summary and the metrics show a block", async
   const operator = operatorOf(rig);
   const [heads, first, second] = machineTable((await operator.machines()).machines, { columns: 80 });
   expect([heads, first, second].join("\n")).toMatch(/IDENTITY.*RECOVERY\n.*recover\n.*blocked$/);
-  expect((await screenOf(rig).board()).machines).toMatchObject([{ readiness: "recover" }, { readiness: "blocked", unprotected: true }]);
+  expect((await screenOf(rig).board()).machines).toMatchObject([
+    { readiness: "recover" },
+    { readiness: "blocked", unprotected: true, servesUnprotected: true },
+  ]);
   expect((await operator.summary()).ok).toBe(false);
   const metrics = (await Array.fromAsync(exposition(await operator.figures(), operator))).join("");
   expect(metrics).toMatch(/^lightsout_machine_recovery_readiness\{machine="worker-02",.*state="blocked",code="identity"\} 1$/m);
+  expect(metrics.match(/^lightsout_machine_unprotected.*/gm)).toEqual([expect.stringMatching(/"worker-02",.*class="fault"\} 1$/)]);
 });
 
 test("an etcd alarm leaves no machine protected, until it is cleared", async () => {

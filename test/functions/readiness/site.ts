@@ -46,7 +46,14 @@ function intercept(target, methods: readonly string[], before: (method: string) 
 }
 
 /** A whole Lightsout with drilled machines and a chat service, in fake time. Each key of `faults` breaks a dependency. */
-export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [], notifies = [] } = {}) {
+export async function startSite({
+  names = defaultNames,
+  worker = {},
+  pace = defaultPace,
+  own = [],
+  notifies = [],
+  hasAddress = undefined,
+} = {}) {
   const plain = configOf(names, worker);
   const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;
   const time = createFakeTime({ turns: 0 });
@@ -72,6 +79,7 @@ export async function startSite({ names = defaultNames, worker = {}, pace = defa
   talos.credential = () => ({ ...credential(), roles: faults.roles ?? ["os:admin"] });
   const ports = {
     ...world.ports,
+    os: { ...world.ports.os, hasAddress },
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
     cluster: { ...cluster, checkAccess: async () => faults.access, clockOffset: async () => faults.clock ?? 0 },
   };
