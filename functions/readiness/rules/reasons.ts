@@ -38,7 +38,6 @@ export const reasons = {
   ledger: chosen,
   off: chosen,
   asleep: chosen,
-  paused: chosen,
   maintenance: chosen,
   quiet: chosen,
   "quorum/chosen": chosen,
@@ -110,6 +109,8 @@ export const reasons = {
   // Later than the problems of the etcd controller, which name the member and replace this one.
   quorum: fault({ what: "cannot be recovered: etcd could lose its quorum", afterMs: 12 * minutes }),
   "etcd-alarm": fault("elsewhere"),
+  // A person paused it, but a pause has no end, and is listed as a problem from its start.
+  paused: fault("elsewhere"),
   "function-disabled": fault("elsewhere"),
   kubeconfig: fault("elsewhere"),
   rbac: fault("elsewhere"),

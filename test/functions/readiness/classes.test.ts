@@ -89,13 +89,13 @@ test("restarts by a site's function leave every machine protected", async () => 
   expect([site.box.did.off, site.box.isReady()]).toEqual([1, true]);
 });
 
-test("a paused recovery is chosen, and one that is disabled or cannot be loaded is a fault", async () => {
+test("a recovery that is paused, disabled or cannot be loaded is a fault", async () => {
   const site = await startSite(two);
   const { clock, store } = site.running.worker.runtime;
   const since = new Date(clock.now()).toISOString();
   const after = async (change: Promise<unknown>) => change.then(() => site.pass(1)).then(() => readinessOf(site));
   const fault = { is: "not-loaded", digest: "a", reason: "a typo", since, function: "node-lost", isReplacement: true } as const;
-  expect(await after(site.cli("functions pause node-lost"))).toBe("blocked paused chosen");
+  expect(await after(site.cli("functions pause node-lost"))).toBe("blocked paused fault");
   expect(await after(site.cli("functions resume node-lost"))).toBe("recover");
   expect(await after(faultsRecord.change(store, () => ({ "lost.ts": fault })))).toBe("blocked function-disabled fault");
   expect(await after(faultsRecord.change(store, () => ({ "lost.ts": { ...fault, is: "error" } })))).toBe("recover");
@@ -112,7 +112,7 @@ test("a control plane that was powered off blocks the others by choice", async (
 
 test("a rollout over control planes and workers is never a fault", async () => {
   const site = await startSite();
-  const upgrades = site.cli("upgrade cp-1 cp-2 cp-3 w-1 --to v1.14.0 --yes");
+  await site.cli("upgrade cp-1 cp-2 cp-3 w-1 --to v1.14.0 --yes --no-wait");
   const classes = new Set<string>();
   for (let look = 0; look < 60; look += 1) {
     await site.pass(0.5);
@@ -120,7 +120,8 @@ test("a rollout over control planes and workers is never a fault", async () => {
     expect(problems.filter(({ kind, severity }) => severity !== "news" && kind !== "drift")).toEqual([]);
     for (const group of unprotected) classes.add(`${group.code} ${group.class}`);
   }
-  expect([(await upgrades).exit, [...classes]]).toEqual([0, ["quorum wait"]]);
+  const [rollout] = (await site.json("runs")).runs.filter((run) => run.function === "rollout");
+  expect([rollout.outcome.status, [...classes]]).toEqual(["ok", ["quorum wait"]]);
 });
 
 test("the headline names unprotected machines ahead of drift, and a choice does not fail the check", async () => {
