@@ -134,8 +134,15 @@ export type Fact =
       /** The runs from which `from` had inherited marks. */
       readonly before?: readonly string[];
     }
-  /** `timedOut`: what `step.until` waited for did not happen. */
-  | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number; readonly timedOut?: true }
+  /** `timedOut`: what `step.until` waited for did not happen. `masked`: the result has placeholders instead of secrets. */
+  | {
+      readonly is: "done";
+      readonly step: string;
+      readonly result?: Json;
+      readonly position?: number;
+      readonly timedOut?: true;
+      readonly masked?: true;
+    }
   | {
       readonly is: "failed";
       readonly step: string;
@@ -156,6 +163,8 @@ export type Fact =
       readonly paused?: boolean;
       /** The run waits because the cluster's API does not answer. */
       readonly outage?: true;
+      /** The type of the event that the run waits for. Like a paused wait, this is no working time. */
+      readonly event?: string;
     }
   | { readonly is: "obliged"; readonly obligation: Obligation }
   | { readonly is: "cleared"; readonly kind: Obligation["kind"] }

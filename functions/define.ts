@@ -23,6 +23,7 @@ import type {
   Json,
   Obligation,
   Rate,
+  Secrets,
   StepTitles,
 } from "#events";
 import { LightsoutError } from "#events";
@@ -75,9 +76,14 @@ export interface Ports {
 }
 
 /** The ports as a function gets them: with the names of earlier releases. */
-export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts {}
+export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts, RuntimePorts {}
 
-const everyPort: Readonly<Record<keyof Ports, true>> = {
+/** The ports that the worker provides itself. */
+interface RuntimePorts {
+  readonly secrets: Secrets;
+}
+
+const everyPort: Readonly<Record<keyof (Ports & RuntimePorts), true>> = {
   inventory: true,
   power: true,
   mains: true,
@@ -105,13 +111,16 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   repairs: true,
   capacity: true,
   policy: true,
+  secrets: true,
 };
 
 /** The names that `uses` may list. */
 export const portNames: readonly string[] = Object.keys(everyPort);
 
 /** A run that cannot be replayed, with the ports that its function uses. */
-export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use & keyof Ports> };
+export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & {
+  readonly ports: Pick<Ports & RuntimePorts, Use & keyof (Ports & RuntimePorts)>;
+};
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
@@ -120,8 +129,8 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   /** The version of the API that the code is written for: 2, or 1 for that of Lightsout 0.1.0. Default: guessed from the source text. */
   readonly apiVersion?: 1 | 2;
   /**
-   * Increment this when you change the steps or their results. Runs of another revision are then brought to a safe state, not replayed.
-   * Default 0.
+   * Increment this when you rename, remove or reorder steps, or change their results. Runs of another revision are then brought to a
+   * safe state, not replayed. Default 0.
    */
   readonly revision?: number;
   /** How a run of another revision continues. Default: it restarts if it has at most cordoned its machine, and is `parked` otherwise. */
@@ -159,7 +168,7 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly question?: FunctionSpec["question"];
   /** Display titles by step name. Unlike a name, a title can change without a new revision. Default: steps are shown under their names. */
   readonly titles?: Readonly<Record<string, string>>;
-  /** Time limit for a run. Waiting for approvals, guards and claims does not count. Default 1 h. */
+  /** Time limit for a run. Waiting for approvals, guards, claims and events does not count. Default 1 h. */
   readonly timeout?: Duration;
   /** How often the function may restart machines, directly or through the events that it emits. The site's budgets apply too. */
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };

@@ -1,18 +1,7 @@
 // Loads the site's functions in child processes. The server never imports a site's file.
 import { totalmem } from "node:os";
 import { basename } from "node:path";
-import {
-  type Clock,
-  type EventStore,
-  explain,
-  type FunctionSpec,
-  isSameJson,
-  LightsoutError,
-  milliseconds,
-  present,
-  type RuntimeLog,
-  singleRecord,
-} from "#events";
+import { explain, type FunctionSpec, isSameJson, LightsoutError, milliseconds, present, singleRecord } from "#events";
 import type { Config } from "../schema/schema.ts";
 import { functionFiles } from "../wire/function-files.ts";
 import { digestOf, readSources } from "../wire/function-sources.ts";
@@ -21,15 +10,9 @@ import { type FileFacts, openFaults } from "./faults.ts";
 import { createGroup, type Group } from "./group.ts";
 import type { FunctionDescription, Limits } from "./protocol.ts";
 import { type CodeAccess, createEventStandIns, functionStandIn } from "./stand-ins.ts";
+import type { SiteCodeSurroundings } from "./surroundings.ts";
 
 export type SiteCodeConfig = Pick<Config, "functions" | "functionLimits">;
-
-export interface SiteCodeSurroundings {
-  readonly store: EventStore;
-  readonly clock: Clock;
-  readonly log: Pick<RuntimeLog, "note">;
-  machineCount(): number;
-}
 
 export interface SiteCode {
   /** The built-in functions, and stand-ins for the site's. A file that cannot be loaded keeps the function that it had last. */
@@ -87,7 +70,7 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
       {
         faults,
         eventOf: (description, file) => eventOf(description, file),
-        onOutput: (line) => log.note("info", line, { from: "functions" }),
+        onOutput: (line) => log.note("info", surroundings.mask(line), { from: "functions" }),
         checkLoaded(file, description) {
           const known = described.get(basename(file));
           if (!known || isSameJson(essenceOf(known), essenceOf(description))) return;
