@@ -110,9 +110,9 @@ test("a control plane that was powered off blocks the others by choice", async (
   expect(await readinessOf(site, "cp-1")).toBe("blocked quorum chosen");
 });
 
-test("a rollout over control planes and workers is never a fault", async () => {
+test("upgrades of control planes and workers are never a fault", async () => {
   const site = await startSite();
-  await site.cli("upgrade cp-1 cp-2 cp-3 w-1 --to v1.14.0 --yes --no-wait");
+  await site.cli("upgrade cp-1 cp-2 cp-3 w-1 --to v1.14.0");
   const classes = new Set<string>();
   for (let look = 0; look < 60; look += 1) {
     await site.pass(0.5);
@@ -120,8 +120,9 @@ test("a rollout over control planes and workers is never a fault", async () => {
     expect(problems.filter(({ kind, severity }) => severity !== "news" && kind !== "drift")).toEqual([]);
     for (const group of unprotected) classes.add(`${group.code} ${group.class}`);
   }
-  const [rollout] = (await site.json("runs")).runs.filter((run) => run.function === "rollout");
-  expect([rollout.outcome.status, [...classes]]).toEqual(["ok", ["quorum wait"]]);
+  const runs = await Array.fromAsync(site.running.worker.runs.newest());
+  expect(runs.flatMap((run) => (run.function === "upgrade" ? run.outcome?.status : []))).toEqual(["ok", "ok", "ok", "ok"]);
+  expect([...classes]).toEqual(["quorum wait"]);
 });
 
 test("the headline names unprotected machines ahead of drift, and a choice does not fail the check", async () => {
