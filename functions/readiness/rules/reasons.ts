@@ -36,6 +36,7 @@ export const reasons = {
   pet: chosen,
   "self-protection": chosen,
   ledger: chosen,
+  "standing-order": chosen,
   off: chosen,
   asleep: chosen,
   maintenance: chosen,
