@@ -210,6 +210,7 @@ export type Fact =
       /** The entry point that received the decision, and its host. */
       readonly door?: string;
       readonly note?: string;
+      readonly unprompted?: true;
     }
   | {
       readonly is: "parked";

@@ -1,4 +1,5 @@
 import { drillRequested, drillsRequested, explain, listed, TerminalError } from "#events";
+import { coversForceOff } from "./drill/rules/force-off.ts";
 import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
 import { drillAgreement } from "./fleet/drills.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
@@ -10,7 +11,7 @@ export default defineRunbook(
     id: "drill-each",
     revision: 3,
     on: drillsRequested,
-    uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy"],
+    uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy", "cluster", "storage"],
     timeout: "30d",
     traits: {
       subject: "The selected machines",
@@ -20,11 +21,12 @@ export default defineRunbook(
   async ({ event, step, ports }) => {
     const { confirm, manualReboot, now, reason } = event.data;
     const plan = await step.read("find the order", (signal) => planDrills(event.data, ports, signal), { timeout: "10m" });
-    await step.approve(drillAgreement.asked, { ask: drillsQuestion(plan), plan, within: "24h", kinds: ["fleet"] });
+    const approval = await step.approve(drillAgreement.asked, { ask: drillsQuestion(plan), plan, within: "24h", kinds: ["fleet"] });
+    const wish = plan.forceOff && coversForceOff(plan.forceOff, approval) ? plan.forceOff : undefined;
 
     const passed: string[] = [];
     const left = Object.keys(plan.left);
-    for (const [index, { machine }] of plan.order.entries()) {
+    for (const [index, { forceOff, machine }] of plan.order.entries()) {
       const stop = (why: string, hint: string): never => {
         const rest = plan.order.slice(index + 1).map((one) => one.machine);
         throw new TerminalError(`${machine}: ${why}. Passed: ${listed(passed) || "none"}. Not started: ${listed(rest) || "none"}`, {
@@ -38,7 +40,8 @@ export default defineRunbook(
         left.push(machine);
         continue;
       }
-      const data = { machine, reason, now, ...(manualReboot && { manualReboot }), ...(confirm === machine && { confirm }) };
+      const tests = { ...(manualReboot && { manualReboot }), ...(forceOff && wish && { forceOff: wish }) };
+      const data = { machine, reason, now, ...tests, ...(confirm === machine && { confirm }) };
       const child = {
         name: drillAgreement.emitted(machine),
         event: drillRequested,

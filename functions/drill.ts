@@ -1,6 +1,8 @@
 import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
+import { agreeToDrill } from "./drill/steps/agree.ts";
 import { calibrate, withoutUnsentReboot } from "./drill/steps/calibrate.ts";
-import { agreeToDrill, proveOutlets, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
+import { proveOutlets, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
+import { forcedCycle, withForcedBoot } from "./drill/steps/forced-cycle.ts";
 import { hardwareOf } from "./fleet/drills.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
@@ -17,7 +19,8 @@ import { defineRunbook } from "./runbook.ts";
 
 /**
  * After approval, drain and power-cycle a machine and measure how long that takes, to verify that it can be fenced and comes back. Its
- * outlets are also turned off and on, to verify that they feed it. A reboot calibrates its boot signal.
+ * outlets are also turned off and on, to verify that they feed it. A second cycle tests the forced power-off, if that is requested. A
+ * reboot calibrates its boot signal.
  */
 export default defineRunbook(
   {
@@ -26,7 +29,7 @@ export default defineRunbook(
     ifInterrupted: {
       after: takingDown,
       async finish(run) {
-        await finishRestart({ ...run, entries: withoutUnsentReboot(run.entries, run.acts) });
+        await finishRestart({ ...run, entries: withForcedBoot(withoutUnsentReboot(run.entries, run.acts), run.acts) });
         throw new RefusedError(`The drill was interrupted, so it has no result. ${run.machine} is in service again`, {
           hint: `lightsout drill ${run.machine}`,
         });
@@ -37,10 +40,10 @@ export default defineRunbook(
       ...(["inventory", "power", "mains", "cluster", "os", "storage", "talos", "netboot", "drills", "restrictions"] as const),
       ...(["scheduling", "capacity", "history", "configs", "policy", "childRuns"] as const),
     ],
-    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on", "os-reboot"],
+    acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on", "os-reboot"],
     aim: "on",
     question: (machine) => `May Lightsout power-cycle ${machine} as a drill?`,
-    timeout: "3h",
+    timeout: "4h",
     traits: {
       worksOn: "machine",
       takesOverFrom: [],
@@ -56,8 +59,7 @@ export default defineRunbook(
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     await requireSignOfLife(machine, first, ports);
     await requireWayToSwitchOff(machine, false, first, ports);
-    const ask = `Drain ${machine}, power-cycle it, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
-    const outlets = await agreeToDrill(event, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
+    const { isForced, outlets, whyNot } = await agreeToDrill(event, hardware, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);
 
@@ -78,14 +80,22 @@ export default defineRunbook(
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
     else await proveReturned(machine, step, ports, before.bootId, before.system);
     const back = await step.read("note when it was back", () => ports.history.now());
-    if (!(shown instanceof TerminalError)) await calibrate(machine, event.data.manualReboot === true, step, ports);
+    const forced = isForced && !(shown instanceof TerminalError) ? await forcedCycle(machine, outlets, step, ports) : undefined;
+    const failure = [shown, forced].find((result) => result instanceof TerminalError);
+    if (!failure) await calibrate(machine, event.data.manualReboot === true, step, ports);
     await uncordon(machine, step, ports);
-    if (shown instanceof TerminalError) throw shown;
+    if (failure) throw failure;
 
     const { gpus } = ports.inventory.machine(machine);
     const measured = { offMs: off - asked, bootMs: back - off, gpus };
-    const passed = { run: step.self.run, hardware, ...measured, ...shown, ...(ports.cluster.absent && { withoutCluster: true as const }) };
+    const tested = {
+      ...(forced === "proven" && { forceOff: "passed" as const }),
+      ...(ports.cluster.absent && { withoutCluster: true as const }),
+    };
+    const passed = { run: step.self.run, hardware, ...measured, ...shown, ...tested };
     await step.run("keep what was measured", () => ports.drills.pass(machine, passed));
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
+    const untested = forced === "found-off" ? "somebody else powered it off first" : whyNot;
+    if (untested) step.endsAs(undefined, `Passed. The forced power-off was not tested, because ${untested}`);
   },
 );

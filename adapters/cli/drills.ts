@@ -10,18 +10,27 @@ import { valueLines } from "./values.ts";
 import { watch } from "./watch.ts";
 
 /** The flags that only `drill` has. */
-export type DrillOptions = { readonly now?: boolean | undefined; readonly manualReboot?: boolean | undefined };
+export type DrillOptions = {
+  readonly now?: boolean | undefined;
+  readonly manualReboot?: boolean | undefined;
+  readonly forceOff?: boolean | undefined;
+};
 
 type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined } & DrillOptions;
+
+/** What a drill's event says for its flags. With `--yes` a script may be at work, which gets no forced power-off unless it asks for one. */
+export function drillData({ confirm, forceOff, manualReboot, now, yes }: Options): Record<string, unknown> {
+  return { confirm, manualReboot, now, forceOff: (forceOff ?? (!yes && "if-safe")) || undefined };
+}
 
 /**
  * Drills a pool or a rack in one run on the server, which asks once and goes on if this command is ended. At a terminal the question is
  * answered there. With `yes` it is left to `lightsout approve`. In both cases the run is followed to its end.
  */
 export async function drillGroup(shell: Shell, names: readonly string[], options: Options): Promise<Exit> {
-  const { confirm, manualReboot, now, reason, yes } = options;
+  const { reason, yes } = options;
   const machines = await chooseMachines(shell, names, options);
-  const event = { type: "drills-requested", data: present({ machines, confirm, manualReboot, now, reason }) };
+  const event = { type: "drills-requested", data: present({ machines, ...drillData(options), reason }) };
   const isAskedHere = !yes && shell.terminal !== undefined && !shell.json;
   if (!yes && !isAskedHere)
     return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "The run asks for approval before the first drill" });

@@ -144,6 +144,8 @@ export interface DrillRow {
   readonly offMs: number;
   readonly bootMs: number;
   readonly gpus: number;
+  /** What the drill did not test. It counts anyway. */
+  readonly untested?: readonly ("force-off" | "outlets")[];
   /** Why the drill no longer counts: the machine, its BMC's firmware or its address has changed. */
   readonly lapsed?: string;
 }

@@ -26,6 +26,8 @@ export const approvalDecided = defineEvent("approval-decided", {
     digest: z.string(),
     approve: z.boolean(),
     note: z.string().optional(),
+    /** Given without a prompt (`--yes`), so nobody may have read the question. */
+    unprompted: z.boolean().optional(),
   }),
   key: (data) => data.run,
 });

@@ -42,6 +42,11 @@ export const powerOffRequested = defineEvent("power-off-requested", {
   intends: "off",
 });
 
+const forceOff = z
+  .union([z.boolean(), z.literal("if-safe")])
+  .optional()
+  .describe("also test a forced power-off; if-safe skips control planes, storage nodes and approvals without a prompt; default false");
+
 /** Drain a machine, power it off and on, and measure how long that takes. Trust `auto` requires a passed drill. */
 export const drillRequested = defineEvent("drill-requested", {
   origin: "operator",
@@ -50,6 +55,7 @@ export const drillRequested = defineEvent("drill-requested", {
     now: z.boolean().optional(),
     /** To calibrate the boot signal, wait for an operator to reboot the machine instead of asking Talos. */
     manualReboot: z.boolean().optional(),
+    forceOff,
   }),
   key: (data) => data.machine,
   intends: "on",
@@ -64,6 +70,7 @@ export const drillsRequested = defineEvent("drills-requested", {
     now: z.boolean().optional(),
     /** To calibrate the boot signal, wait for an operator to reboot the machine instead of asking Talos. */
     manualReboot: z.boolean().optional(),
+    forceOff,
   }),
   key: () => "fleet",
 });

@@ -226,11 +226,11 @@ export interface Step {
   ): Promise<Data | undefined>;
   /**
    * Requests approval of exactly this plan. Throws `DeniedError` if declined or timed out, and `RefusedError` if the function's
-   * `overtakenBy` event arrives first.
+   * `overtakenBy` event arrives first. `unprompted` is set if the approver may not have read the question.
    * @example
    * await step.approve("go on", { ask: `Restart ${machine}?`, plan: { machine }, within: "4h" });
    */
-  approve(name: string, options: Approval): Promise<{ readonly by: string }>;
+  approve(name: string, options: Approval): Promise<{ readonly by: string; readonly unprompted?: true }>;
   /**
    * Publishes an event once per run and step name.
    * @example

@@ -2,7 +2,7 @@ import type { Cluster } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
-import { describeHardware, whyLapsed } from "../rules/drill.ts";
+import { describeHardware, type ForceOffWish, whyLapsed } from "../rules/drill.ts";
 import type { OutletIds } from "../rules/mains.ts";
 import type { ChildRuns } from "./child-runs.ts";
 
@@ -13,6 +13,8 @@ export interface Drills {
   of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
   /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
   forgetOutlets(machine: string): Promise<void>;
+  /** Invalidates the last passed drill, because the machine could not be forced off. */
+  failForceOff?(machine: string): Promise<void>;
 }
 
 /** A drill without its proof of the outlets. */
@@ -24,6 +26,10 @@ export const createDrills = (settings: Settings, clock: Clock): Drills => ({
   async forgetOutlets(machine) {
     const drill = await settings.drill(machine);
     if (drill?.outlets) await settings.setDrill(machine, withoutOutlets(drill));
+  },
+  async failForceOff(machine) {
+    const drill = await settings.drill(machine);
+    if (drill) await settings.setDrill(machine, { ...drill, forceOff: "failed" });
   },
 });
 
@@ -60,10 +66,17 @@ export type DrillPlan = {
   readonly order: readonly PlannedDrill[];
   /** Why machines are left out, by their names. */
   readonly left: Readonly<Record<string, string>>;
+  /** Set if any machine is forced off. */
+  readonly forceOff?: ForceOffWish;
 };
 
 /** For a machine with outlets, also those and the doubts about them. */
-export type PlannedDrill = { readonly machine: string; readonly outlets?: OutletIds; readonly concerns?: readonly string[] };
+export type PlannedDrill = {
+  readonly machine: string;
+  readonly outlets?: OutletIds;
+  readonly concerns?: readonly string[];
+  readonly forceOff?: true;
+};
 
 /** The steps of `drill-each` that ask, and that start a drill. */
 export const drillAgreement = {

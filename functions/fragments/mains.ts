@@ -1,4 +1,14 @@
-import { type Act, type ActOutcome, type Approval, DeniedError, milliseconds, RefusedError, type Step, TerminalError } from "#events";
+import {
+  type Act,
+  type ActOutcome,
+  type Approval,
+  DeniedError,
+  type Json,
+  milliseconds,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
 import { askBmc, outletIds, requireOutlets, unprovenNow } from "../probes/mains.ts";
@@ -15,11 +25,14 @@ export type PowerCutPorts = Pick<Ports, "inventory" | "power" | "mains" | "drill
 /** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
 const bmcDrainedMs = 30_000;
 
+/** Its `plan` is added to the outlets. */
+type MoreOfQuestion = Partial<Omit<Approval, "plan">> & { readonly plan?: Readonly<Record<string, Json>> };
+
 /**
  * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard
  * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
  */
-export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: Partial<Approval> = {}) {
+export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: MoreOfQuestion = {}) {
   const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
     const [drill, outlets] = await Promise.all([ports.drills.of(machine), outletIds(machine, ports, signal)]);
     const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;
@@ -27,8 +40,8 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
   });
   const notes = [...concerns, ...(staysOff ? ["it does not start automatically when power is restored"] : [])];
   const text = `${ask} This turns off ${Object.keys(outlets).join(" and ")}${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
-  const plan = { machine, outlets, settles: { mains: concerns } };
-  return { outlets, ...(await step.approve(cutQuestion, { ask: text, plan, within: "24h", ...more })) };
+  const plan = { ...more.plan, machine, outlets, settles: { mains: concerns } };
+  return { outlets, ...(await step.approve(cutQuestion, { ask: text, within: "24h", ...more, plan })) };
 }
 
 /** What a cut has shown. */

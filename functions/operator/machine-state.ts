@@ -85,10 +85,11 @@ export async function trustedNow({ name }: Machine, { runtime: { settings }, por
 }
 
 /** The last drill that the machine passed, and why it no longer counts, if so. */
-export async function drillOf({ name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
+export async function drillOf({ mains, name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
   const drill = await settings.drill(name);
   if (!drill) return undefined;
   const { at, bootMs, gpus, offMs, run } = drill;
   const lapsed = await drillLapsed(name, settings, ports);
-  return { at, run, offMs, bootMs, gpus, ...(lapsed === undefined ? {} : { lapsed }) };
+  const untested = [...(drill.forceOff ? [] : (["force-off"] as const)), ...(mains && !drill.outlets ? (["outlets"] as const) : [])];
+  return { at, run, offMs, bootMs, gpus, ...(untested.length > 0 && { untested }), ...(lapsed === undefined ? {} : { lapsed }) };
 }

@@ -2,6 +2,9 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity, Drill } from "#events";
 import { isCutByOutlets, whyUnproven } from "./mains.ts";
 
+/** Which machines a drill forces off: all, or only those that lose nothing by it. */
+export type ForceOffWish = true | "if-safe";
+
 /** Like `hardwareOf`, for an identity that was read before. */
 export function describeHardware(
   { uuids, serial, firmware, configured }: BmcIdentity,
@@ -26,6 +29,7 @@ export function whyLapsed(
   const { bmc, gpus, mains, name } = machine;
   if (!drill) return bmc || mains ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
   if (drill.voided) return `its mainboard was replaced after its drill: lightsout drill ${name}`;
+  if (drill.forceOff === "failed") return `a later drill could not force it off: lightsout drill ${name} --force-off`;
   if (drill.withoutCluster && hasCluster)
     return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;

@@ -92,6 +92,19 @@ export const restorePrefix = "restore its old configuration: ";
 /** The step in which a recovery asks whether to power on a machine that it has found off. */
 export const powerOnQuestion = "bring it back";
 
+/** How the names of the steps begin with which a drill forces its machine off and brings it back. */
+export const forcedPrefix = "forced cycle: ";
+
+/** The steps, before and after its approval, in which a drill finds a reason not to force its machine off, or `null`. */
+export const mayForceSteps = ["check that it may be forced off", "check that it may still be forced off"] as const;
+
+/** Whether a drill has yet to force its machine off. */
+export function awaitsForceOff(entries: readonly Entry[]): boolean {
+  const found = entries.findLast((entry) => entry.is === "done" && mayForceSteps.some((name) => name === entry.step));
+  const isSent = entries.some((entry) => entry.is === "intent" && entry.step.startsWith(forcedPrefix));
+  return found?.is === "done" && found.result === null && !isSent;
+}
+
 /** The step in which a drill waits for an operator's reboot. */
 export const manualRebootStep = "waiting for you to reboot it from inside";
 

@@ -151,6 +151,10 @@ export function createFakeDrills(clock: Clock): FakeDrills {
       const drill = passed.get(machine);
       if (drill) passed.set(machine, withoutOutlets(drill));
     },
+    async failForceOff(machine) {
+      const drill = passed.get(machine);
+      if (drill) passed.set(machine, { ...drill, forceOff: "failed" });
+    },
   };
 }
 

@@ -73,6 +73,9 @@ export const recoveryTitles: TitleTable = {
     "note when it was off": "Record the power-off time",
     "note when it was back": "Record the return time",
     "tell that it passed": "Publish the passed drill",
+    "check that it may be forced off": "Check whether to test the forced power-off",
+    "check that it may still be forced off": "Check again whether to test the forced power-off",
+    "invalidate its last drill": "Invalidate the previous drill",
     "read its boot signals": "Read the boot signals",
     "keep its calibration": "Store the boot signal calibration",
     "see whether it was agreed with others": "Check for an existing approval",
@@ -87,6 +90,7 @@ export const recoveryTitles: TitleTable = {
     "its BMC answers: {step}": "$1 (the BMC responds again)",
     "before the last check: {step}": "$1 (before the last check)",
     "calibrate: {step}": "$1 (calibration)",
+    "forced cycle: {step}": "$1 (recovery test)",
     "drill: {step}": "$1 (drill)",
   },
 };

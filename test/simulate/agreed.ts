@@ -45,6 +45,16 @@ export const diskInvariants: Readonly<Record<string, (written: Written, site: Si
 
 /** Invariants of rebuilds, restores and upgrades. They are checked when a request reaches a machine. */
 export const maintenanceInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
+  "a drill forces off only a drained worker, as its question said, and sets no taint"({ function: name, machine, run, verb }, site) {
+    if (name !== "drill") return undefined;
+    const box = site.world.machine(machine);
+    if (verb === "taint-out-of-service") return `a drill taints ${machine}`;
+    if (verb !== "force-off" && !(verb === "mains-off" && box.up())) return undefined;
+    const isAgreed = site.observed.runs.get(run)?.yes.some((question) => /forced off once|Turn its outlets off anyway/.test(question));
+    if (!isAgreed || (verb === "force-off" && box.facts.role !== "worker")) return `a drill forces ${machine} off, and nobody agreed to that`;
+    return box.isReady() && !box.node.unschedulable ? `a drill forces ${machine} off while it takes pods` : undefined;
+  },
+
   "there is one etcd cluster at any time"({ machine, verb }, { world }) {
     const { members, replaced } = world.etcd;
     const isOn = (name: string) => name !== machine && world.machine(name).power() === "on";

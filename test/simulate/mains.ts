@@ -241,7 +241,7 @@ export function createMainsJudge({ observed, world }: Site) {
         )
       )
         return undefined;
-      return yesOf(sent).some((yes) => yes.includes("Turn its outlets off anyway?"))
+      return yesOf(sent).some((yes) => /Turn its outlets off anyway\?|forced off once at its outlets/.test(yes))
         ? undefined
         : `${machine} loses its mains while it runs`;
     },

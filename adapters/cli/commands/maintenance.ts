@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { type DrillOptions, drillGroup } from "../drills.ts";
+import { type DrillOptions, drillData, drillGroup } from "../drills.ts";
 import { type FlashOptions, interruptFlashOption, requireOneFlash } from "../interrupt-flash.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
@@ -43,23 +43,15 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "runs Lightsout",
   )
     .option("--now", "do not wait for the end of quiet hours")
+    .option("--force-off", "test the forced power-off even on a control plane or storage node, or with --yes")
+    .option("--no-force-off", "skip the forced power-off")
     .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot from the operating system")
     .action(
-      shell.action(async (names: readonly string[], { confirm, manualReboot, now, ...given }: Options & DrillOptions) => {
-        const { atOnce = 1, plan, pool, rack } = given;
-        if ((pool ?? rack) !== undefined && atOnce === 1 && !plan)
-          return drillGroup(shell, names, { ...given, confirm, manualReboot, now });
-        return sendToEach(
-          shell,
-          names,
-          {
-            what: "drill",
-            type: "drill-requested",
-            data: { confirm, manualReboot, now },
-            asks: "The run asks for approval before draining the machine",
-          },
-          given,
-        );
+      shell.action(async (names: readonly string[], options: Options & DrillOptions) => {
+        const { atOnce = 1, plan, pool, rack } = options;
+        if ((pool ?? rack) !== undefined && atOnce === 1 && !plan) return drillGroup(shell, names, options);
+        const asks = "The run asks for approval before draining the machine";
+        return sendToEach(shell, names, { what: "drill", type: "drill-requested", data: drillData(options), asks }, options);
       }),
     );
 

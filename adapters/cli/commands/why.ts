@@ -95,7 +95,7 @@ function lines(why: Why, all: boolean): Line[] {
     ]),
     ...field("to speed up", why.failover?.shorten ?? []),
     ...field("trust", [trustLine(why)]),
-    ...field("drill", [drillLine(drill)]),
+    ...field("drill", [drillLine(drill), ...(drill?.untested ?? []).map((part) => `not tested: ${untestedWords[part]}`)]),
   ];
 }
 
@@ -122,6 +122,11 @@ function runLines(run: WhyRun, { all, headline }: { readonly all: boolean; reado
   const details = [...rest, ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
   return ["", `  ${summary.startedAt}  ${first}`, ...details.map((line) => `      ${line}`)];
 }
+
+const untestedWords = {
+  "force-off": "the forced power-off of a recovery (drill with --force-off; needs a BMC or outlets)",
+  outlets: "its outlets",
+} as const;
 
 function drillLine(drill: DrillRow | undefined): string {
   if (!drill) return "never passed";

@@ -40,6 +40,7 @@ const readyAt: Field = { name: "at", label: "Ready at (default: now)", type: "da
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
 const hard = flag("hard", "Force off without a graceful shutdown");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
+const forcing = [flag("gentle", "Skip the forced power-off"), flag("forceOff", "Force off even a control plane or storage node")];
 /** The version of Talos that an upgrade goes to. */
 export const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Default: the declared version" };
 
@@ -123,7 +124,19 @@ export const orders = {
     at("POST", "v1/machines/*/identify"),
   ),
   dim: order("Stop blinking", "Turns its locator light off.", [], (name) => ["POST", path`v1/machines/${name}/identify`, { off: true }]),
-  drill: run("Drill", "Tests recovery with a timed power cycle.", "drill-requested", "off", atOnce, confirm),
+  drill: {
+    ...run(
+      "Drill",
+      "Tests recovery with a timed power cycle and a forced power-off.",
+      "drill-requested",
+      "off",
+      ...forcing,
+      atOnce,
+      confirm,
+    ),
+    request: (machine, { forceOff = "if-safe", gentle, ...values }) =>
+      event("drill-requested", { machine, ...values, forceOff: !gentle && forceOff }),
+  },
   revive: run(
     "Revive its BMC",
     "Tries to restart the BMC, then asks for approval to turn the outlets off and on once. A running machine is shut down first.",

@@ -30,6 +30,11 @@ const drill = component<DrillRow>()(
       offMs: z.number(),
       bootMs: z.number(),
       gpus: z.int(),
+      untested: z
+        .array(z.enum(["force-off", "outlets"]))
+        .readonly()
+        .describe("what the drill did not test")
+        .exactOptional(),
       lapsed: text.describe("why the drill is no longer valid"),
     })
     .describe("the last drill that a machine has passed"),

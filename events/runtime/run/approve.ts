@@ -90,13 +90,14 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
       `${stepTitle(context.spec, step)}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
     );
   if (!decided.approved && decided.who !== overtaken) throw new DeniedError(`${stepTitle(context.spec, step)}: ${denialText(decided)}`);
-  await memory.record(step, { by: decided.who });
-  return { by: decided.who };
+  const approved = { by: decided.who, ...(decided.unprompted && { unprompted: true as const }) };
+  await memory.record(step, approved);
+  return approved;
 }
 
 type Asked = Extract<Fact, { is: "asked" }>;
 type Decided = Extract<Fact, { is: "decided" }>;
-type Answer = { readonly approve: boolean; readonly note?: string | undefined };
+type Answer = { readonly approve: boolean; readonly note?: string | undefined; readonly unprompted?: boolean | undefined };
 
 /**
  * Asks a person and waits for the decision, or for an event that makes the question pointless. A decision counts only if it names the same
@@ -207,8 +208,9 @@ async function answersTo(context: RunContext, { digest, nonce, position, step }:
 }
 
 function decisionIn(event: CloudEvent<Answer>, { digest, step }: Pick<Asked, "digest" | "step">): Decided {
-  const { approve, note } = event.data;
-  return { is: "decided", step, digest, approved: approve, ...senderOf(event), ...(note === undefined ? {} : { note }) };
+  const { approve, note, unprompted } = event.data;
+  const how = { ...(note !== undefined && { note }), ...(unprompted && { unprompted }) };
+  return { is: "decided", step, digest, approved: approve, ...senderOf(event), ...how };
 }
 
 async function isOvertaken(context: RunContext, { position }: Asked): Promise<boolean> {

@@ -3,9 +3,18 @@ import type { Ports } from "../../define.ts";
 import type { DrillPlan, PlannedDrill } from "../../fleet/drills.ts";
 import { namedOnly } from "../../fragments/rollout-plan.ts";
 import { outletIds, requireOutlets } from "../../probes/mains.ts";
+import type { ForceOffWish } from "../../rules/drill.ts";
 import { concernsOf } from "../../rules/mains.ts";
+import { whyNotForced } from "../rules/force-off.ts";
+import { readStorageNodes } from "./forced-cycle.ts";
 
-type Planning = Pick<Ports, "inventory" | "mains" | "drills" | "restrictions">;
+type Planning = Pick<Ports, "inventory" | "mains" | "drills" | "restrictions" | "cluster" | "storage">;
+
+interface Wanted {
+  readonly machines: readonly string[];
+  readonly confirm?: string | undefined;
+  readonly forceOff?: ForceOffWish | false | undefined;
+}
 
 const readAtOnce = 16;
 
@@ -13,26 +22,24 @@ const readAtOnce = 16;
  * Finds which of these machines are drilled. Those that have never passed come first, so that a repeated order goes on where the last one
  * stopped. Refuses if no machine is left, or if an outlet does not answer.
  */
-export async function planDrills(
-  { confirm, machines }: { readonly machines: readonly string[]; readonly confirm?: string | undefined },
-  ports: Planning,
-  signal: AbortSignal,
-): Promise<DrillPlan> {
+export async function planDrills({ confirm, forceOff, machines }: Wanted, ports: Planning, signal: AbortSignal): Promise<DrillPlan> {
   const names = [...new Set(machines)].map((name) => ports.inventory.machine(name).name);
   const [planned, left, passed] = [new Map<string, PlannedDrill>(), new Map<string, string>(), new Set<string>()];
+  const storage = forceOff ? await readStorageNodes(forceOff, ports, signal) : new Map();
   const look = async (machine: string): Promise<void> => {
     const why = await whyLeftOut(machine, confirm, ports);
     if (why !== undefined) return void left.set(machine, why);
     const [facts, drill] = [ports.inventory.machine(machine), await ports.drills.of(machine)];
     if (drill) passed.add(machine);
-    if (!facts.mains) return void planned.set(machine, { machine });
+    const forced = forceOff && whyNotForced(facts, forceOff, storage) === undefined && { forceOff: true as const };
+    if (!facts.mains) return void planned.set(machine, { machine, ...forced });
     await requireOutlets(machine, ports, signal).catch((error: unknown) => {
       throw new RefusedError(`Cannot start the drills because of the outlets of ${machine}: ${explain(error)}`, {
         hint: `Fix this, or skip the machine: lightsout hold ${machine} --reason "its outlets do not answer"`,
       });
     });
     const outlets = await outletIds(machine, ports, signal);
-    planned.set(machine, { machine, outlets, concerns: concernsOf(facts, drill, outlets) });
+    planned.set(machine, { machine, outlets, concerns: concernsOf(facts, drill, outlets), ...forced });
   };
   await forEachConcurrently(names, readAtOnce, look, signal);
   signal.throwIfAborted();
@@ -40,7 +47,8 @@ export async function planDrills(
     .toSorted((one, other) => Number(passed.has(one)) - Number(passed.has(other)))
     .flatMap((name) => planned.get(name) ?? []);
   const reasons = names.filter((name) => left.has(name)).map((name) => [name, left.get(name) ?? ""] as const);
-  if (order.length > 0) return { order, left: Object.fromEntries(reasons) };
+  const forcing = forceOff && order.some((one) => one.forceOff) && { forceOff };
+  if (order.length > 0) return { order, left: Object.fromEntries(reasons), ...forcing };
   const first = reasons.slice(0, 3).map(([name, why]) => `${name}: ${why}`);
   throw new RefusedError(`None of these machines can be drilled now. ${first.join("; ")}`, { hint: "`lightsout machines` shows them all" });
 }
@@ -54,12 +62,15 @@ async function whyLeftOut(machine: string, confirm: string | undefined, ports: P
     : `${special}: lightsout drill ${machine} --confirm ${machine}`;
 }
 
-export function drillsQuestion({ left, order }: DrillPlan): string {
+export function drillsQuestion({ forceOff, left, order }: DrillPlan): string {
   const names = order.map(({ machine }) => machine);
   const fed = order.filter(({ outlets }) => outlets).map(({ machine }) => machine);
+  const spared = order.filter((one) => !one.forceOff).map(({ machine }) => machine);
+  const except = spared.length > 0 ? `, except ${listed(spared)}` : "";
   return [
     `Drill ${names.length} ${names.length === 1 ? "machine" : "machines"} (${listed(names)}), one after the other?`,
     "Each is drained and power-cycled. The drills stop at the first failure.",
+    ...(forceOff ? [`Each is then forced off once, without a shutdown${except}. To skip that, decline and use --no-force-off.`] : []),
     "A machine whose BMC has a boot signal is also rebooted once.",
     ...(fed.length > 0 ? [`This also turns off the outlets of ${listed(fed)}, as listed in the plan.`] : []),
     ...(Object.keys(left).length > 0 ? [`Skipped: ${listed(Object.keys(left))}.`] : []),

@@ -1,47 +1,14 @@
-import { type Approval, type Drill, isSameJson, runOfSource, type Step, TerminalError } from "#events";
+import { type Drill, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
-import { agreedDrill } from "../../fleet/drills.ts";
-import { agreeToCut, type Cut, cutMains, type PowerCutPorts } from "../../fragments/mains.ts";
+import { type Cut, cutMains, type PowerCutPorts } from "../../fragments/mains.ts";
 import { restoreMains } from "../../fragments/outlets.ts";
 import { halt, switchOff } from "../../fragments/switch-off.ts";
 import { startsByItself, untilBmcAnswers } from "../../fragments/switch-on.ts";
-import { bmcAnswers, outletIds, requireOutlets } from "../../probes/mains.ts";
-import { concernsOf, isCutByOutlets, type OutletIds, whyUnproven } from "../../rules/mains.ts";
+import { bmcAnswers } from "../../probes/mains.ts";
+import { isCutByOutlets, type OutletIds, whyUnproven } from "../../rules/mains.ts";
 
 /** What a drill has shown of a machine's outlets, or the error with which it ends once the machine serves again. */
 type Shown = Pick<Drill, "outlets" | "startsWithMains"> | TerminalError;
-
-/** The event that orders a drill. */
-interface Order {
-  readonly source: string;
-  readonly id: string;
-  readonly data: { readonly machine: string };
-}
-
-type Asking = PowerCutPorts & Pick<Ports, "childRuns">;
-
-/** What the yes to several drills covers for this machine; `null` if there is none, or if it was for other outlets than it has now. */
-async function agreedWithOthers(event: Order, ports: Asking, signal: AbortSignal): Promise<{ outlets?: OutletIds } | null> {
-  const { machine } = event.data;
-  const [agreed, facts] = [await agreedDrill(event, machine, ports.childRuns), ports.inventory.machine(machine)];
-  if (!agreed || !facts.mains) return agreed ? {} : null;
-  await requireOutlets(machine, ports, signal);
-  const outlets = await outletIds(machine, ports, signal);
-  const concerns = concernsOf(facts, await ports.drills.of(machine), outlets);
-  return isSameJson(outlets, agreed.outlets) && concerns.every((one) => agreed.concerns?.includes(one)) ? { outlets } : null;
-}
-
-/** Asks a person for a drill, unless they have agreed to it with others. Returns the outlets that they have agreed to, if it has any. */
-export async function agreeToDrill(event: Order, question: Approval, step: Step, ports: Asking): Promise<OutletIds | undefined> {
-  const { machine } = event.data;
-  if (runOfSource(ports.inventory.site, event.source) !== undefined) {
-    const agreed = await step.read("see whether it was agreed with others", (signal) => agreedWithOthers(event, ports, signal));
-    if (agreed) return agreed.outlets;
-  }
-  if (!ports.inventory.machine(machine).mains) return void (await step.approve("agree", question));
-  await step.read("see that its outlets can be drilled", (signal) => requireOutlets(machine, ports, signal));
-  return (await agreeToCut(machine, question.ask, step, ports)).outlets;
-}
 
 /**
  * Shuts a machine down, and cuts its mains if it has outlets. If that fails, the error is returned, because the machine must come back

@@ -18,7 +18,7 @@ import type { Member } from "../../fleet/fleet.ts";
 import { listDisksStep } from "../../install/rules/missing.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
 import { allowsRepair } from "../../repair/rules/repair.ts";
-import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
+import { awaitsForceOff, cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
 import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { type RunbookId, traitsOf } from "../../rules/traits.ts";
@@ -173,10 +173,12 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (id === "check") return ofCheck(run);
   if (id === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
   if (id === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
-  if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[id] ?? [])];
+  if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : ofSeveral(run);
   const cordons = spec.acts.includes("cordon");
   // Without a cluster, a drill calibrates nothing.
-  if (sources.ports.cluster.absent && id === "drill") return [...wake, ...actsOf(run, (verb) => verb !== "os-reboot")];
+  if (sources.ports.cluster.absent && id === "drill") return [...wake, ...drillCycles(run)];
+  if (id === "drill")
+    return [...wake, ...outOfService(run), ...drillCycles(run), ...actsOf(run, (verb) => verb === "os-reboot"), ...lastSteps(run)];
   if (sources.ports.cluster.absent || !(cordons || bringIn.includes(id))) return [...wake, ...actsOf(run)];
   return [
     ...wake,
@@ -185,6 +187,15 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
     ...(id === "upgrade" ? ofUpgrade(run) : actsOf(run, (verb) => verb !== "approve-serving")),
     ...lastSteps(run),
   ];
+}
+
+function ofSeveral({ id, journal }: Run): StepToCome[] {
+  const forces = id === "drill-each" && journal.some((entry) => entry.is === "asked" && fieldsOf(entry.plan).forceOff);
+  return (ofFleet[id] ?? []).toSpliced(
+    1,
+    0,
+    ...(forces ? [act("Force off the machines that the plan marks, and power them on again")] : []),
+  );
 }
 
 /** A change with a reboot copies etcd first if the cluster is away without the machine. */
@@ -224,10 +235,8 @@ function outOfService({ id, journal, order, spec }: Run): StepToCome[] {
 }
 
 /** Only a machine that boots from an image wipes itself. Any other is wiped by what it loads from the network. */
-function inOrder({ bootsImage, id }: Run): ActVerb[] {
+function inOrder({ bootsImage }: Run): ActVerb[] {
   const all = Object.keys(actWords) as ActVerb[];
-  // A drill reboots its machine last, to calibrate the boot signal.
-  if (id === "drill") return [...all.filter((verb) => verb !== "os-reboot"), "os-reboot"];
   return bootsImage ? all : all.flatMap((verb) => (verb === "os-reset" ? [] : verb === "configure" ? (["os-reset", verb] as const) : verb));
 }
 
@@ -247,6 +256,12 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
     const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`, verb);
     return verb === "taint-out-of-service" ? [look(titleOf("read Off a second time")), step] : [step];
   });
+}
+
+function drillCycles(run: Run): StepToCome[] {
+  const way = run.member && isCutByOutlets(run.member.machine) ? "Turn off the outlets without a shutdown" : actWords["force-off"];
+  const forced = awaitsForceOff(run.journal) ? [act(`${way}, and power on again`)] : [];
+  return [...actsOf(run, (verb) => verb !== "os-reboot" && verb !== "force-off"), ...forced];
 }
 
 function ofUpgrade(run: Run): StepToCome[] {

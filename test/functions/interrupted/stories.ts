@@ -91,6 +91,13 @@ export const stories = {
     parks: unknownShutdown,
     ends: /has no result/,
   },
+  "drill with a forced power-off": {
+    machines: rack(),
+    order: ["drill-requested", { machine, forceOff: true }],
+    done: isServing,
+    parks: unknownShutdown,
+    ends: /has no result/,
+  },
   "drill-each": {
     machines: rack(),
     order: ["drills-requested", { machines: [machine] }],

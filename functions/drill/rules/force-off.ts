@@ -1,0 +1,31 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { ForceOffWish } from "../../rules/drill.ts";
+import { isCutByOutlets } from "../../rules/mains.ts";
+import { cannotBeCut } from "../../rules/ways.ts";
+
+/** The Nodes that hold replicated storage, each with its reason; or why no Node can be called safe. */
+export type StorageNodes = ReadonlyMap<string, string> | string;
+
+/** Why a drill does not force this machine off although that was requested; `undefined` if it does. */
+export function whyNotForced(machine: Machine, wish: ForceOffWish, storage: StorageNodes): string | undefined {
+  if (cannotBeCut(machine)) return "Wake-on-LAN cannot cut its power";
+  const risk = wish === true ? undefined : riskOf(machine, storage);
+  return risk && `${risk} (add --force-off to test it anyway)`;
+}
+
+function riskOf({ carriesLightsout, node, role }: Machine, storage: StorageNodes): string | undefined {
+  if (role === "control-plane") return "it is a control plane";
+  if (carriesLightsout) return "it runs Lightsout";
+  return typeof storage === "string" ? storage : storage.get(node);
+}
+
+/** Whether an approval covers the forced power-off. One without a prompt may come from a script that is older than the question. */
+export const coversForceOff = (wish: ForceOffWish, { unprompted }: { readonly unprompted?: true | undefined }): boolean =>
+  wish === true || !unprompted;
+
+/** What the question of a drill says about the forced power-off. `whyNot` is `null` if there is one. */
+export function forceOffText(machine: Machine, whyNot: string | null): string {
+  if (whyNot !== null) return `The forced power-off is not tested, because ${whyNot}.`;
+  const way = isCutByOutlets(machine) ? "at its outlets" : "through its BMC";
+  return `It is then forced off once ${way}, without a shutdown, as in a recovery. To skip that, decline and use --no-force-off.`;
+}

@@ -1,0 +1,74 @@
+import { type Drill, isSameJson, present, runOfSource, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { agreedDrill } from "../../fleet/drills.ts";
+import { agreeToCut, type PowerCutPorts } from "../../fragments/mains.ts";
+import { outletIds, requireOutlets } from "../../probes/mains.ts";
+import type { ForceOffWish } from "../../rules/drill.ts";
+import { mayForceSteps } from "../../rules/journals.ts";
+import { concernsOf, type OutletIds } from "../../rules/mains.ts";
+import { coversForceOff, forceOffText, whyNotForced } from "../rules/force-off.ts";
+import { readStorageNodes } from "./forced-cycle.ts";
+
+/** The event that orders a drill. */
+interface Order {
+  readonly source: string;
+  readonly id: string;
+  readonly data: { readonly machine: string; readonly forceOff?: ForceOffWish | false | undefined };
+}
+
+type Asking = PowerCutPorts & Pick<Ports, "childRuns" | "storage">;
+
+/** What a person has agreed to. */
+interface Agreed {
+  readonly outlets?: OutletIds | undefined;
+  readonly isForced: boolean;
+  /** Why a forced power-off that was requested is skipped. */
+  readonly whyNot?: string | undefined;
+}
+
+/** Asks a person for a drill, unless they have agreed to it with others, and decides whether it forces the machine off. */
+export async function agreeToDrill(event: Order, hardware: Drill["hardware"], step: Step, ports: Asking): Promise<Agreed> {
+  const { forceOff, machine } = event.data;
+  const ask = `Drain ${machine}, power-cycle it, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
+  if (!forceOff) return { outlets: (await approve(event, { ask, hardware }, step, ports)).outlets, isForced: false };
+
+  const facts = ports.inventory.machine(machine);
+  const obstacle = async (signal: AbortSignal) => whyNotForced(facts, forceOff, await readStorageNodes(forceOff, ports, signal)) ?? null;
+  const before = await step.read(mayForceSteps[0], obstacle);
+  const question = { ask: `${ask} ${forceOffText(facts, before)}`, hardware, ...(before === null && { forceOff }) };
+  const approval = await approve(event, question, step, ports);
+  const withYes = "the drill was approved with --yes (add --force-off to test it anyway)";
+  // The approval may have taken hours. After the drain it is too late to look: the pods that show a storage node are gone.
+  const whyNot =
+    before ?? (await step.read(mayForceSteps[1], (signal) => (coversForceOff(forceOff, approval) ? obstacle(signal) : withYes)));
+  return { outlets: approval.outlets, isForced: whyNot === null, whyNot: whyNot ?? undefined };
+}
+
+async function approve(
+  event: Order,
+  { ask, forceOff, hardware }: { readonly ask: string; readonly hardware: Drill["hardware"]; readonly forceOff?: ForceOffWish },
+  step: Step,
+  ports: Asking,
+): Promise<{ readonly outlets?: OutletIds; readonly unprompted?: true }> {
+  const { machine } = event.data;
+  if (runOfSource(ports.inventory.site, event.source) !== undefined) {
+    const agreed = await step.read("see whether it was agreed with others", (signal) => agreedWithOthers(event, ports, signal));
+    if (agreed) return agreed;
+  }
+  const plan = present({ forceOff });
+  if (!ports.inventory.machine(machine).mains)
+    return await step.approve("agree", { ask, plan: { machine, hardware, ...plan }, within: "24h" });
+  await step.read("see that its outlets can be drilled", (signal) => requireOutlets(machine, ports, signal));
+  return await agreeToCut(machine, ask, step, ports, { plan });
+}
+
+/** What the yes to several drills covers for this machine; `null` if there is none, or if it was for other outlets than it has now. */
+async function agreedWithOthers(event: Order, ports: Asking, signal: AbortSignal): Promise<{ outlets?: OutletIds } | null> {
+  const { machine } = event.data;
+  const [agreed, facts] = [await agreedDrill(event, machine, ports.childRuns), ports.inventory.machine(machine)];
+  if (!agreed || !facts.mains) return agreed ? {} : null;
+  await requireOutlets(machine, ports, signal);
+  const outlets = await outletIds(machine, ports, signal);
+  const concerns = concernsOf(facts, await ports.drills.of(machine), outlets);
+  return isSameJson(outlets, agreed.outlets) && concerns.every((one) => agreed.concerns?.includes(one)) ? { outlets } : null;
+}

@@ -1,0 +1,101 @@
+import { type Entry, explain, type PastAct, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { probeWhileOff, proveAlive } from "../../fragments/alive.ts";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import { forfeitLeadership } from "../../fragments/etcd.ts";
+import { cutMains, type PowerCutPorts } from "../../fragments/mains.ts";
+import { offUnlessUnproven } from "../../fragments/off.ts";
+import { forceOff } from "../../fragments/power.ts";
+import { noteBefore, proveReturned } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { askIfSwitchedOff } from "../../fragments/switch-off.ts";
+import { switchOn } from "../../fragments/switch-on.ts";
+import { whatAnswersOn } from "../../probes/mains.ts";
+import type { ForceOffWish } from "../../rules/drill.ts";
+import { forcedPrefix } from "../../rules/journals.ts";
+import { isCutByOutlets, type OutletIds } from "../../rules/mains.ts";
+import type { StorageNodes } from "../rules/force-off.ts";
+import { proveOutlets } from "./drilled-outlets.ts";
+
+type Forcing = PowerCutPorts & Pick<Ports, "storage" | "talos"> & Parameters<typeof proveReturned>[2];
+
+/** How a forced power-off went. After a failure the machine may or may not have lost its power. */
+type Forced = "proven" | "found-off" | TerminalError;
+
+/** Reads the storage nodes, unless every machine is to be forced off. */
+export async function readStorageNodes(
+  wish: ForceOffWish,
+  { cluster, storage }: Pick<Ports, "cluster" | "storage">,
+  signal: AbortSignal,
+): Promise<StorageNodes> {
+  if (wish === true) return new Map();
+  if (cluster.absent) return "it cannot be drained without a cluster";
+  return await storage.nodes(signal).catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
+}
+
+/**
+ * Cuts the power of a drained, running machine with the acts and readings of a fence, but sets no taint, and brings the machine back. A
+ * failure is returned, so that the machine goes back into service first.
+ */
+export async function forcedCycle(machine: string, outlets: OutletIds | undefined, run: Step, ports: Forcing): Promise<Forced> {
+  const step = prefixed(run, forcedPrefix);
+  const { bootId, system } = await noteBefore(machine, step, ports);
+  await forfeitLeadership(machine, step, ports);
+  const usesOutlets = outlets !== undefined && isCutByOutlets(ports.inventory.machine(machine));
+  const forced = usesOutlets ? await byOutlets(machine, outlets, step, ports) : await byBmc(machine, step, ports);
+  const whileOff = forced === "proven" && !usesOutlets ? await probeWhileOff(machine, step, ports) : null;
+  if (forced instanceof TerminalError) await step.run("invalidate its last drill", () => ports.drills.failForceOff?.(machine));
+  if (forced === "found-off") await askIfSwitchedOff(machine, step);
+  const answers = async (signal: AbortSignal) => (await whatAnswersOn(machine, ports, signal)) !== undefined;
+  const stillRuns = forced instanceof TerminalError && (await step.read("see whether it runs", answers));
+  // A BMC that is silent or wrong must not keep a running machine out of service. It may have cut another machine, so it is still asked.
+  await switchOn(machine, step, ports, (act) => (stillRuns ? { ...act, within: "1m" } : act));
+  if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
+  else await proveReturned(machine, step, ports, forced instanceof TerminalError ? null : bootId, system);
+  return forced;
+}
+
+async function byBmc(machine: string, step: Step, ports: Forcing): Promise<Forced> {
+  const act = { ...forceOff(machine, ports), mayFail: true, within: "3m" } as const;
+  const { failure, result } = await actWhenDrained("power off", act, step, ports);
+  if (result === "already") return "found-off";
+  await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+  if (result === "left-undone") {
+    const why = failure === undefined ? "its BMC did not confirm the power-off" : `its BMC refused or ignored the request (${failure})`;
+    return failed(machine, why);
+  }
+  if (ports.cluster.absent) return "proven";
+  const readAgain = (signal: AbortSignal) =>
+    offUnlessUnproven(machine, ports, signal).then(
+      () => ({ objection: null }),
+      (error: unknown) => (error instanceof RefusedError ? { objection: error.message } : Promise.reject(error)),
+    );
+  const timing = { every: "5s", timeout: "30s", within: "2m", planned: { objection: null } } as const;
+  const reading = await step.until<{ objection: string | null }>("read Off a second time", readAgain, timing);
+  const why = reading ? reading.objection : "its BMC stopped responding while the machine was off";
+  return why === null ? "proven" : failed(machine, why);
+}
+
+async function byOutlets(machine: string, outlets: OutletIds, step: Step, ports: Forcing): Promise<Forced> {
+  const performFirst: Step["act"] = (name, act) => actWhenDrained(name, act, step, ports);
+  const cut = await cutMains(machine, step, ports, { performFirst }).catch((error: unknown) => {
+    if (error instanceof TerminalError) return error;
+    throw error;
+  });
+  if (!(cut instanceof TerminalError) && cut.result === "already") return "found-off";
+  const shown = await proveOutlets(machine, outlets, cut, step, ports);
+  return shown instanceof TerminalError ? shown : "proven";
+}
+
+const failed = (machine: string, why: string): TerminalError =>
+  new TerminalError(`${machine} is back in service, but a recovery could not force it off: ${why}`, {
+    hint: `Check that the BMC belongs to this machine, and that its account and firmware allow a forced power-off. Then: lightsout drill ${machine} --force-off`,
+  });
+
+/** An interrupted drill's journal, in which the boot before the forced power-off is the last one noted, if that power-off was sent. */
+export function withForcedBoot(entries: readonly Entry[], acts: readonly PastAct[]): readonly Entry[] {
+  if (!acts.some(({ step, verb }) => step.startsWith(forcedPrefix) && verb !== "cordon")) return entries;
+  return entries.map((entry) =>
+    entry.is === "done" && entry.step.startsWith(forcedPrefix) ? { ...entry, step: entry.step.slice(forcedPrefix.length) } : entry,
+  );
+}

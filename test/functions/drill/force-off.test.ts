@@ -1,0 +1,163 @@
+import { describe, expect, test } from "vitest";
+import { DeviceError } from "#events";
+import { drillLapsed } from "#functions/fleet/drills.ts";
+import type { FakeMachineOptions } from "#functions/testing/mod.ts";
+import { createRig } from "#test/adapters/cli/rig.ts";
+import { type FedSite, machine, pi, server, serves, startFed } from "../mains-site.ts";
+import { inNoTime, operatorOf, screenOf } from "../scaling/operator.ts";
+
+const drill = (site: FedSite, forceOff: unknown = "if-safe") => site.order("drill-requested", { forceOff });
+const stored = (site: FedSite) => site.runtime.settings.drill(machine);
+const cuts = (site: FedSite) => site.sent().filter((verb) => verb === "force-off").length;
+
+async function command(site: FedSite, ...words: string[]) {
+  const { run } = await inNoTime(site, createRig({ real: operatorOf(site), hooks: { clock: site.clock } }));
+  return await inNoTime(site, run(...words));
+}
+
+test.each<[string, Partial<FakeMachineOptions>, string[]]>([
+  ["a BMC", {}, ["force-off", "power-on"]],
+  ["a BMC and outlets", server, ["force-off", "power-on"]],
+  ["only a plug", pi, ["mains-off", "mains-on"]],
+  ["Wake-on-LAN and a plug", { switchedBy: "wol", outlets: 1 }, ["mains-off", "mains-on"]],
+])("with %s, a drill adds one forced power-off to its graceful cycle, and sets no taint", async (_, options, forced) => {
+  const site = await startFed(options);
+  const run = await drill(site);
+  expect(await site.question(run)).toContain("forced off once");
+  expect((await screenOf(site).run(run)).toCome.filter(({ what }) => what.endsWith("and power on again"))).toHaveLength(1);
+  expect(await site.agreed(run)).toBe("ok");
+  const intents = (await site.journal(run)).filter((entry) => entry.is === "intent");
+  expect(intents.filter(({ step }) => step.startsWith("forced cycle: ")).map(({ verb }) => verb)).toEqual(forced);
+  expect(intents.map(({ verb }) => verb)).not.toContain("taint-out-of-service");
+  expect([site.box.did.shutdown, site.box.bootID(), serves(site.box)]).toEqual([1, "box-boot-3", true]);
+  expect(await stored(site)).toMatchObject({ forceOff: "passed" });
+  expect(await site.runtime.incidents.of(machine)).toBeUndefined();
+  expect(site.world.violations()).toEqual([]);
+  expect((await command(site, "why", machine)).out).not.toContain("not tested");
+});
+
+test("a switch that cannot identify its machine is forced off only after a second approval", async () => {
+  const site = await startFed({ switchedBy: "kvm" });
+  const run = await drill(site);
+  await site.answer(run, true);
+  await site.until("its second question", async () => (await site.summary(run))?.reason.includes("cannot tell whether"));
+  expect([await site.agreed(run), cuts(site), (await stored(site))?.forceOff]).toEqual(["ok", 1, "passed"]);
+});
+
+test("a request without forceOff, as of an earlier release, gets none; its drill is valid, and why says what it did not test", async () => {
+  const site = await startFed({});
+  const run = await site.order("drill-requested");
+  expect(await site.question(run)).not.toMatch(/force/);
+  expect((await screenOf(site).run(run)).toCome.map(({ what }) => what).join()).not.toMatch(/Force/);
+  expect([await site.agreed(run), cuts(site)]).toEqual(["ok", 0]);
+  expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toBeUndefined();
+  expect((await command(site, "why", machine)).out).toContain("not tested: the forced power-off");
+});
+
+test.each<[string, (site: FedSite) => unknown]>([
+  ["it is a control plane", ({ world }) => world.machines().map(({ facts }) => Object.assign(facts, { role: "control-plane" }))],
+  ["it runs Ceph OSD 3", ({ world }) => world.storage.holders.set(machine, "it runs Ceph OSD 3")],
+  ["it is unknown whether it is a storage node", ({ world }) => Object.assign(world.storage, { unreadable: true })],
+])("the question says that there is no forced power-off if %s, unless that is demanded", async (why, prepare) => {
+  const site = await startFed({});
+  prepare(site);
+  const run = await drill(site);
+  expect(await site.question(run)).toContain(`not tested, because ${why}`);
+  await site.answer(run, false);
+  await site.ended(run);
+  expect(await site.question(await drill(site, true))).toContain("forced off once");
+});
+
+test("a machine that becomes a storage node while the question is open is not forced off", async () => {
+  const site = await startFed({});
+  const run = await drill(site);
+  await site.question(run);
+  site.world.storage.holders.set(machine, "it runs Ceph OSD 3");
+  expect([await site.agreed(run), cuts(site)]).toEqual(["ok", 0]);
+  expect((await site.journal(run)).at(-1)).toMatchObject({ result: expect.stringContaining("because it runs Ceph OSD 3") });
+});
+
+test("with only Wake-on-LAN, the drill passes without it", async () => {
+  const site = await startFed({ switchedBy: "wol" });
+  const run = await drill(site, true);
+  expect(await site.question(run)).toContain("Wake-on-LAN cannot cut its power");
+  expect([await site.agreed(run), (await stored(site))?.forceOff]).toEqual(["ok", undefined]);
+});
+
+describe("a BMC fails the drill, and the machine serves again, if it", () => {
+  const refusal = new DeviceError("LO_BMC_REFUSED", { target: machine, operation: "force-off", effect: "none" }, "HTTP 400");
+  const off = { state: "off", raw: "Off" } as const;
+  test.each<[string, (bmc: FedSite["box"]["bmc"]) => DeviceError | object, string]>([
+    ["refuses the forced power-off", () => refusal, "HTTP 400"],
+    ["ignores it", (bmc) => Object.assign(bmc, { ignores: 1 }), "refused or ignored"],
+    ["falls silent", (bmc) => Object.assign(bmc, { ignores: 1, silent: true }), "did not confirm"],
+    ["only claims to be off", (bmc) => Object.assign(bmc, { ignores: 1, reads: off }), "the BMC is wrong"],
+  ])("%s", async (_, fault, why) => {
+    const site = await startFed({}, "drilled");
+    const { bmc } = site.box;
+    bmc.refuses = (verb) => (verb === "force-off" && fault(bmc) === refusal ? refusal : undefined);
+    const run = await drill(site);
+    const reason = await site.agreed(run);
+    expect(reason).toMatch(/^failed.*could not force it off.*lightsout drill box --force-off/);
+    expect(reason).toContain(why);
+    expect([serves(site.box), site.box.bootID()]).toEqual([true, "box-boot-3"]);
+    expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("a later drill could not force it off");
+    expect((await site.runtime.ledger.of(machine)).quarantine).toBeUndefined();
+  });
+});
+
+test("somebody else's power-off proves nothing, and the drill asks before it powers the machine on", async () => {
+  const site = await startFed({});
+  const { of } = site.ports.power;
+  const run = await drill(site);
+  await site.answer(run, true);
+  const hasBegun = async () => (await site.journal(run)).some((entry) => "step" in entry && entry.step.startsWith("forced cycle: "));
+  site.ports.power.of = (...given) => ({
+    ...of(...given),
+    async state(signal) {
+      if (site.box.did.off === 1 && (await hasBegun())) site.box.press("off");
+      return of(...given).state(signal);
+    },
+  });
+  expect(await site.question(run)).toContain("Somebody else powered box off");
+  expect([await site.agreed(run), cuts(site), (await stored(site))?.forceOff]).toEqual(["ok", 0, undefined]);
+});
+
+test.each([
+  ["", "", 1],
+  ["--no-force-off", "", 0],
+  ["--yes", "", 0],
+  ["", "--yes", 0],
+  ["--force-off --yes", "--yes", 1],
+])("drill %s, approve %s: %i forced power-offs", async (flags, approval, count) => {
+  const site = await startFed({});
+  await command(site, "drill", machine, ...flags.split(" ").filter(Boolean));
+  const run = await site.running("drill", machine);
+  await site.question(run);
+  await (approval ? command(site, "approve", run, approval) : site.answer(run, true));
+  expect([await site.ended(run), cuts(site)]).toEqual(["ok", count]);
+});
+
+test("a plan shows the forced power-off", async () => {
+  const site = await startFed({});
+  expect((await command(site, "drill", machine, "--plan")).out).toMatch(/recovery test/);
+  expect((await command(site, "drill", machine, "--plan", "--no-force-off")).out).not.toMatch(/recovery test/);
+  expect(site.sent()).toEqual([]);
+});
+
+test.each([
+  [undefined, false, [undefined, undefined]],
+  ["if-safe", false, ["passed", undefined]],
+  ["if-safe", true, [undefined, undefined]],
+  [true, true, ["passed", "passed"]],
+])("several drills with forceOff %s, approved with --yes: %s", async (forceOff, yes, expected) => {
+  const site = await startFed({});
+  site.world.storage.holders.set("other", "it runs Ceph OSD 3");
+  const machines = [machine, "other"];
+  const run = await site.say("drills-requested", { machines, ...(forceOff && { forceOff }) });
+  const question = await site.question(run);
+  expect([question.includes("forced off once"), question.includes("except other")]).toEqual([Boolean(forceOff), forceOff === "if-safe"]);
+  await (yes ? command(site, "approve", run, "--yes") : site.answer(run, true));
+  expect(await site.ended(run)).toBe("ok");
+  expect(await Promise.all(machines.map(async (name) => (await site.runtime.settings.drill(name))?.forceOff))).toEqual(expected);
+});
