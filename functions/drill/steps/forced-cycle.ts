@@ -1,4 +1,4 @@
-import { type Entry, explain, type PastAct, RefusedError, type Step, TerminalError } from "#events";
+import { type Act, DeviceError, type Entry, explain, type PastAct, RefusedError, type Step, TerminalError, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { probeWhileOff, proveAlive } from "../../fragments/alive.ts";
 import { actWhenDrained } from "../../fragments/drained.ts";
@@ -56,7 +56,14 @@ export async function forcedCycle(machine: string, outlets: OutletIds | undefine
 }
 
 async function byBmc(machine: string, step: Step, ports: Forcing): Promise<Forced> {
-  const act = { ...forceOff(machine, ports), mayFail: true, within: "3m" } as const;
+  const off = forceOff(machine, ports);
+  // An `UnsupportedError` would end the run with the machine cordoned.
+  const perform: Act["perform"] = (permit) =>
+    off.perform(permit).catch((error: unknown) => {
+      if (!(error instanceof UnsupportedError)) throw error;
+      throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: off.verb, effect: "none" }, error.message);
+    });
+  const act: Act = { ...off, perform, mayFail: true, within: "3m" };
   const { failure, result } = await actWhenDrained("power off", act, step, ports);
   if (result === "already") return "found-off";
   await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);

@@ -1,9 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { DeviceError } from "#events";
+import { DeviceError, UnsupportedError } from "#events";
 import { drillLapsed } from "#functions/fleet/drills.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
+import { readBoots } from "#functions/fleet/boots.ts";
+import { readReport } from "#functions/outages/report.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { type FedSite, machine, pi, server, serves, startFed } from "../mains-site.ts";
+import { minutes, startSite } from "../repair/site.ts";
+import { fastSite } from "../recovery/fast-site.ts";
 import { inNoTime, operatorOf, screenOf } from "../scaling/operator.ts";
 
 const drill = (site: FedSite, forceOff: unknown = "if-safe") => site.order("drill-requested", { forceOff });
@@ -87,22 +91,27 @@ test("with only Wake-on-LAN, the drill passes without it", async () => {
 describe("a BMC fails the drill, and the machine serves again, if it", () => {
   const refusal = new DeviceError("LO_BMC_REFUSED", { target: machine, operation: "force-off", effect: "none" }, "HTTP 400");
   const off = { state: "off", raw: "Off" } as const;
-  test.each<[string, (bmc: FedSite["box"]["bmc"]) => DeviceError | object, string]>([
+  test.each<[string, (bmc: FedSite["box"]["bmc"]) => object, string]>([
     ["refuses the forced power-off", () => refusal, "HTTP 400"],
+    ["does not offer it", () => new UnsupportedError(machine, "off", "the BMC offers only On"), "offers only On"],
     ["ignores it", (bmc) => Object.assign(bmc, { ignores: 1 }), "refused or ignored"],
     ["falls silent", (bmc) => Object.assign(bmc, { ignores: 1, silent: true }), "did not confirm"],
     ["only claims to be off", (bmc) => Object.assign(bmc, { ignores: 1, reads: off }), "the BMC is wrong"],
   ])("%s", async (_, fault, why) => {
     const site = await startFed({}, "drilled");
     const { bmc } = site.box;
-    bmc.refuses = (verb) => (verb === "force-off" && fault(bmc) === refusal ? refusal : undefined);
+    bmc.refuses = (verb) => {
+      const answer = verb === "force-off" && fault(bmc);
+      return answer instanceof Error ? answer : undefined;
+    };
     const run = await drill(site);
     const reason = await site.agreed(run);
     expect(reason).toMatch(/^failed.*could not force it off.*lightsout drill box --force-off/);
     expect(reason).toContain(why);
     expect([serves(site.box), site.box.bootID()]).toEqual([true, "box-boot-3"]);
     expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("a later drill could not force it off");
-    expect((await site.runtime.ledger.of(machine)).quarantine).toBeUndefined();
+    // A request without a known outcome may still take effect.
+    expect((await site.runtime.ledger.of(machine)).quarantine !== undefined).toBe(bmc.silent);
   });
 });
 
@@ -119,7 +128,7 @@ test("somebody else's power-off proves nothing, and the drill asks before it pow
       return of(...given).state(signal);
     },
   });
-  expect(await site.question(run)).toContain("Somebody else powered box off");
+  await site.until("its question", async () => (await site.summary(run))?.reason.includes("Somebody else powered box off"));
   expect([await site.agreed(run), cuts(site), (await stored(site))?.forceOff]).toEqual(["ok", 0, undefined]);
 });
 
@@ -140,8 +149,8 @@ test.each([
 
 test("a plan shows the forced power-off", async () => {
   const site = await startFed({});
-  expect((await command(site, "drill", machine, "--plan")).out).toMatch(/recovery test/);
-  expect((await command(site, "drill", machine, "--plan", "--no-force-off")).out).not.toMatch(/recovery test/);
+  expect((await command(site, "drill", machine, "--plan")).out).toMatch(/force-off box/);
+  expect((await command(site, "drill", machine, "--plan", "--no-force-off")).out).not.toMatch(/force-off box/);
   expect(site.sent()).toEqual([]);
 });
 
@@ -160,4 +169,27 @@ test.each([
   await (yes ? command(site, "approve", run, "--yes") : site.answer(run, true));
   expect(await site.ended(run)).toBe("ok");
   expect(await Promise.all(machines.map(async (name) => (await site.runtime.settings.drill(name))?.forceOff))).toEqual(expected);
+});
+
+test("the forced power-off is a planned outage that uses no budget and raises nothing", async () => {
+  const { box, pass, rig } = await startSite({});
+  const run = await rig.say("drill-requested", { machine: box.name, forceOff: true });
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  await pass(10);
+  const { outages, total } = await readReport(rig, { since: rig.clock.now() - 60 * minutes });
+  expect([outages.length > 0, total.unplannedOutages]).toEqual([true, 0]);
+  const cut = (await rig.journal(run)).find((entry) => entry.is === "intent" && entry.verb === "force-off");
+  expect(JSON.stringify(cut)).not.toContain("within budget");
+  expect(await rig.runtime.attention.all()).toEqual([]);
+});
+
+test("both cycles count as cold boots, and the boot signal is calibrated as without the second", async () => {
+  const [plain, forced] = [await fastSite({ post: 30 }), await fastSite({ post: 30, isDrilled: false })];
+  forced.box.volumes = [];
+  expect(await forced.rig.ended(await forced.runDrill({ forceOff: true }))).toBe("ok");
+  await forced.pass(60);
+  const cold = (await readBoots(forced.rig.runtime.store, forced.box.name)).filter((boot) => boot.cold);
+  expect(cold.map(({ tookMs }) => tookMs)).toEqual([expect.closeTo(60_000, -4.5), expect.closeTo(60_000, -4.5)]);
+  expect((await forced.failover())?.hungMs).toBe((await plain.failover())?.hungMs);
 });
