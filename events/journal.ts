@@ -123,7 +123,8 @@ export type Fact =
   | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string; readonly position?: number }
   /** The function begins anew, at this event position. */
   | { readonly is: "restarted"; readonly revision: number; readonly position: number }
-  | { readonly is: "fenced"; readonly victim: string }
+  /** `crashes` is set after a worker's death: at how many deaths in a row the run was executing, without progress in between. */
+  | { readonly is: "fenced"; readonly victim: string; readonly crashes?: number }
   /** The run's worker is stopping. Another worker may take the run immediately, without waiting until the lease expires. */
   | { readonly is: "released" }
   | {
@@ -133,8 +134,15 @@ export type Fact =
       /** The runs from which `from` had inherited marks. */
       readonly before?: readonly string[];
     }
-  /** `timedOut`: what `step.until` waited for did not happen. */
-  | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number; readonly timedOut?: true }
+  /** `timedOut`: what `step.until` waited for did not happen. `masked`: the result has placeholders instead of secrets. */
+  | {
+      readonly is: "done";
+      readonly step: string;
+      readonly result?: Json;
+      readonly position?: number;
+      readonly timedOut?: true;
+      readonly masked?: true;
+    }
   | {
       readonly is: "failed";
       readonly step: string;
@@ -240,8 +248,8 @@ export type Entry = Fact & { readonly v: number; readonly id: string; readonly b
 /** Another worker owns the run now: stop, touch nothing, acknowledge nothing. */
 export class RunLostError extends LightsoutError {
   override readonly name = "RunLostError";
-  constructor(run: string) {
-    super("LO_RUN_LOST", `run ${run} was taken over by another instance`);
+  constructor(run: string, message = `run ${run} was taken over by another instance`) {
+    super("LO_RUN_LOST", message);
   }
 }
 

@@ -23,6 +23,8 @@ import type {
   Json,
   Obligation,
   Rate,
+  Secrets,
+  StepTitles,
 } from "#events";
 import { LightsoutError } from "#events";
 import type { Baselines } from "./baseline/port.ts";
@@ -74,9 +76,14 @@ export interface Ports {
 }
 
 /** The ports as a function gets them: with the names of earlier releases. */
-export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts {}
+export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts, RuntimePorts {}
 
-const everyPort: Readonly<Record<keyof Ports, true>> = {
+/** The ports that the worker provides itself. */
+interface RuntimePorts {
+  readonly secrets: Secrets;
+}
+
+const everyPort: Readonly<Record<keyof (Ports & RuntimePorts), true>> = {
   inventory: true,
   power: true,
   mains: true,
@@ -104,13 +111,16 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   repairs: true,
   capacity: true,
   policy: true,
+  secrets: true,
 };
 
 /** The names that `uses` may list. */
 export const portNames: readonly string[] = Object.keys(everyPort);
 
 /** A run that cannot be replayed, with the ports that its function uses. */
-export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use & keyof Ports> };
+export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & {
+  readonly ports: Pick<Ports & RuntimePorts, Use & keyof (Ports & RuntimePorts)>;
+};
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
@@ -139,6 +149,11 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly recovery?: boolean;
   /** The marks (such as a cordon) that the function leaves on the machine on purpose when it succeeds. */
   readonly keeps?: readonly Obligation["kind"][];
+  /**
+   * Skips an event while this function has an unfinished run for the same key, or for the same schedule. The skipped run ends as `needless`
+   * and names that run. Default false: every event is handled.
+   */
+  readonly skipIfRunning?: boolean;
   /** Cancels a run when this event arrives with the same key. */
   readonly cancelOn?: EventDefinition;
   /**
@@ -167,6 +182,20 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   };
 }
 
+type TitleTable = Readonly<Record<string, string>>;
+
+const titleTables = new WeakMap<StepTitles, TitleTable>();
+
+export function titlesFrom(table: TitleTable): StepTitles {
+  const titles = new Map(Object.entries(table).map(([step, title]) => [step, { title: String(title) }]));
+  const lookup: StepTitles = (step) => titles.get(step);
+  titleTables.set(lookup, table);
+  return lookup;
+}
+
+/** The inverse of `titlesFrom`. */
+export const titleTableOf = (titles: StepTitles): TitleTable | undefined => titleTables.get(titles);
+
 /**
  * Declares a function: a handler that reads like the runbook an operator would write. If the handler returns a string, that is shown as the
  * result of a successful run.
@@ -183,7 +212,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
   handler: (context: { event: CloudEvent<Data>; step: FunctionStep; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
-  const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0 } = options;
+  const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0, skipIfRunning = false } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {
     throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a non-negative integer`, {
       hint: "Set revision: 1, and increase it whenever the function's steps change",
@@ -194,10 +223,14 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
       hint: "Set apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
     });
   }
-  const titles = new Map(Object.entries(options.titles ?? {}).map(([step, title]) => [step, { title: String(title) }]));
+  if (typeof skipIfRunning !== "boolean") {
+    throw new LightsoutError("LO_FUNCTION", `skipIfRunning of ${options.id} is ${JSON.stringify(skipIfRunning)}, not true or false`, {
+      hint: "Set skipIfRunning: true, or remove the option",
+    });
+  }
   return {
     id: options.id,
-    ...(titles.size > 0 && { titles: (step: string) => titles.get(step) }),
+    ...(options.titles && { titles: titlesFrom(options.titles) }),
     ...(apiVersion && { apiVersion }),
     revision,
     ifInterrupted: options.ifInterrupted,
@@ -208,6 +241,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
     aim: options.aim,
     recovery,
     keeps,
+    ...(skipIfRunning && { skipIfRunning }),
     cancelOn: options.cancelOn,
     overtakenBy: options.overtakenBy,
     question: options.question,

@@ -13,11 +13,12 @@ import {
 } from "#events";
 import { createTally } from "#functions/operator/tally.ts";
 import type { InventoryFile } from "../inventory-file.ts";
+import { createSiteCodeLoader } from "../isolation/loader.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "../wire/attention.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "../wire/compose.ts";
 import { openStore } from "../wire/stores.ts";
-import { changesOf, same } from "./changes.ts";
+import { changesOf, functionChanges, same } from "./changes.ts";
 import { isAccepted, judgeMissing, keepInventory, missingMachines } from "./last-inventory.ts";
 
 /** A running Lightsout whose configuration can be replaced. */
@@ -71,7 +72,13 @@ export async function startServing(
     );
   }
   let refused: RefusedConfig | undefined;
-  const shared: SharedResources = { store, listeners: createListeners(), tally: createTally(), refused: () => refused };
+  const shared: SharedResources = {
+    store,
+    listeners: createListeners(),
+    tally: createTally(),
+    loadSiteCode: createSiteCodeLoader(),
+    refused: () => refused,
+  };
   const open = (config: Config) => compose(config, { ...options, shared });
   const keep = (inventory: InventoryFile) =>
     keepInventory(store, inventory).catch((error) =>
@@ -114,6 +121,7 @@ export async function startServing(
       await refuseLeavingOut(config, next, lightsout.worker.runtime);
       const changes = changesOf(config, next);
       const successor = await open(next);
+      changes.push(...functionChanges(lightsout.worker.runtime.specs, successor.worker.runtime.specs));
       closeOld(lightsout);
       lightsout = successor;
       config = next;

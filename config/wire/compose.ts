@@ -6,12 +6,13 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
-import type { MachineRow } from "#adapters/operator/port.ts";
+import type { MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import {
   allowForRealTimeouts,
   type Clock,
   type EventStore,
+  type LocalProblem,
   type ReadableStore,
   type RuntimeLog,
   runController,
@@ -23,8 +24,10 @@ import type { Ports } from "#functions/define.ts";
 import { createOperatorApi, guardsForViews } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { dumpStore } from "../backup/dump.ts";
+import { createSiteCodeLoader, type SiteCodeLoader } from "../isolation/loader.ts";
 import type { Listen } from "../schema/address.ts";
 import { writableByOthers } from "../schema/file-access.ts";
+import { siteSecrets } from "../schema/function-secrets.ts";
 import type { Config } from "../schema/schema.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
@@ -33,7 +36,7 @@ import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
-import { loadFunctions, withBudgets } from "./functions.ts";
+import { withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
@@ -45,6 +48,7 @@ import { openChats } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
+import { nextTickIn } from "./schedules.ts";
 import { createSerialsOf } from "./serials.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
@@ -52,7 +56,7 @@ import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
 import { tracePort } from "./trace.ts";
-import { openTriggers, watchAlerts } from "./triggers.ts";
+import { openTriggers, requireOwnEvents, watchAlerts } from "./triggers.ts";
 import { startWatchers } from "./watchers.ts";
 
 const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
@@ -80,8 +84,17 @@ export interface SharedResources {
   readonly listeners: Listeners;
   /** Default: the counters begin at zero. */
   readonly tally?: Tally;
+  /** Default: the site's functions get new processes. */
+  readonly loadSiteCode?: SiteCodeLoader;
   /** Why the newest configuration cannot be used. `undefined` if it is in use. */
   refused(): RefusedConfig | undefined;
+}
+
+/** What follows from the crashes of the processes before this one. */
+export interface Crashes {
+  problems(): readonly LocalProblem[];
+  /** False while this process may be one of many that each end before they could detect a failure, which takes `detectionMs`. */
+  allowsHeartbeat(detectionMs: number, signal: AbortSignal): Promise<boolean>;
 }
 
 export interface ComposeOptions {
@@ -96,8 +109,11 @@ export interface ComposeOptions {
   readonly drills?: boolean;
   /** Listen address that overrides the configured one. */
   readonly listen?: string | undefined;
+  /** Handles `lightsout reload`. Default: it is refused. */
+  readonly reload?: OperatorApi["reload"];
   /** Default: a store and listeners of its own. */
   readonly shared?: SharedResources;
+  readonly crashes?: Crashes | undefined;
 }
 
 /** Creates and connects all parts for one configuration. This is the only place that knows every part. */
@@ -105,9 +121,9 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
   const stops = createStops(options.log);
   try {
     const parts = await openParts(config, options, stops);
-    const interfaces = await openInterfaces(config, parts, stops);
+    const interfaces = await openInterfaces(config, parts, stops, options.reload);
     const addresses = await startListeners(config, { ...parts, ...interfaces }, stops, options.listen);
-    await startWork(config, { ...parts, ...interfaces }, stops);
+    await startWork(config, { ...parts, ...interfaces }, stops, options.crashes);
     const { inventory, ports, store, worker } = parts;
     const machines = async () => (await interfaces.operator.machines({ live: true })).machines;
     return { worker, store, inventory, ports, machines, ...addresses, close: stops.stopAll };
@@ -132,13 +148,16 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const { clock = systemClock, drills = false, log, shared } = options;
   const { site } = config;
   const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
-  const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
   const store = shared?.store ?? opened(await openSiteStore(config, options));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);
+  const loadSiteCode = shared?.loadSiteCode ?? createSiteCodeLoader();
+  const { mask } = siteSecrets(config);
+  const siteCode = opened(await loadSiteCode(config, { store, clock, log, mask, machineCount: () => config.machines.length }));
+  const functions = withBudgets(siteCode.functions, config);
 
   const cluster = opened(openCluster(config, { clock, inventory, log, text: options.kubeconfigText }));
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
@@ -171,19 +190,21 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     },
   });
   if (clock !== systemClock) allowForRealTimeouts(siteWorker.worker.runtime);
-  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
+  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot, siteCode };
 }
 
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
-async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
+async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops, reload: ComposeOptions["reload"]) {
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
   const { arms, unknown } = parts.netboot;
   const { signOn, tokens, url } = config.http;
+  await requireOwnEvents(config, worker.runtime, parts.siteCode.failures);
   const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
   const tokenUses = opened(createTokenUses(store, systemClock, log));
   const chats = await openChats(config);
   const operator = createOperatorApi({
-    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
+    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally, reload },
+    nextTick: nextTickIn(config.timezone),
     ...createDeclared({ config, ports, arms, unknown, refused }),
     stopFile: parts.stopped,
     consoleOf: parts.powers.consoleOf,
@@ -226,17 +247,21 @@ async function startListeners(
 }
 
 /** Starts the worker, and then everything that gives it events or reports on it. */
-async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops): Promise<void> {
+async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops, crashes?: Crashes): Promise<void> {
   const { chats, cluster, inventory, listeners, log, netboot, operator, ports, powers, refused, sessions, worker } = parts;
   const { runtime } = worker;
+  if (crashes) runtime.localProblems.report("crashes", crashes.problems);
   // A stopping worker may wait minutes for its runs, and still leads meanwhile. So the work of the leader must stop after it.
   const { started: stopAfterWorker, stopAll: stopLeading } = createStops(log);
   started(stopLeading);
+  await parts.siteCode.save();
   await worker.start();
   started(() => worker.stop());
 
   const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
-  const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
+  const notifier = notifies
+    ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory, crashes })
+    : undefined;
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },

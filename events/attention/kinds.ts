@@ -150,12 +150,15 @@ const kinds = {
   // Functions
   "function-paused": {},
   "function-error": {},
+  "function-fault": {},
+  "function-disabled": {},
   "function-loop": {},
   "function-budget": {},
   "function-refused": {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
+  "crash-loop": {},
   kubeconfig: { explains: ["cluster"] },
   rbac: { explains: ["cluster", "static-pods-unread"] },
   talosconfig: { explains: ["etcd-unread", "static-pods-unread", "baseline-unread"] },

@@ -8,12 +8,27 @@ export const instanceHelp = {
     steps: [step("Ask whoever paused it, then resume it", "lightsout functions resume <function>")],
   },
   "function-error": {
-    meaning: "A function failed three times in a row, or keeps failing between successes.",
+    meaning:
+      "A run of your function failed, or a built-in function keeps failing. The next success ends this, unless failures keep recurring.",
     causes: "A bug in the function, or an outage of a service that it calls.",
     steps: [
       step("Read the last error", "lightsout show <run>"),
       step("Pause the function while you fix it", "lightsout functions pause <function>"),
       step("Resume it, which also clears its past failures", "lightsout functions resume <function>"),
+    ],
+  },
+  "function-fault": {
+    meaning:
+      "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
+    steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
+  },
+  "function-disabled": {
+    meaning: "One of your functions does not run. If it replaces a built-in function, the built-in one does not run either.",
+    causes: "Its file cannot be imported, its import ended or blocked the process, or it ended the process three times in a week.",
+    steps: [
+      step("Correct or remove the file, then load the new code", "lightsout reload"),
+      step("If the code is right and the cause is gone, enable a disabled function again", "lightsout functions resume <function>"),
     ],
   },
   "function-loop": {
@@ -52,6 +67,17 @@ export const instanceHelp = {
       "Below 64 MiB of free space, the embedded store refuses events (LO_STORE_FULL). Runs in progress use reserved space.",
       "After an I/O error, Lightsout notifies you and exits with code 1. Check the disk and the kernel log.",
     ],
+  },
+  "crash-loop": {
+    meaning:
+      "Lightsout crashed or was killed three times in a row. After each start, it detects no failure until the grace period is over.",
+    causes: "Too little memory, a failing liveness probe, or a bug.",
+    steps: [
+      step("Read why the process ended", "journalctl --unit lightsout"),
+      step("Look for a run that was paused after the crashes", "lightsout runs --status parked"),
+      step("Save a bundle for a bug report", "lightsout support"),
+    ],
+    notes: ["The entry ends after 10 minutes of uptime, or a clean restart."],
   },
   "unreadable-event": {
     meaning: "The store holds an event that cannot be read. The audit log and the feed omit its data, and backups keep it whole.",

@@ -8,8 +8,10 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
 import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
+import { isWaitingInStep, noteExecuting } from "./crashes.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
+import { withSlot } from "./slots.ts";
 import { explainPortError } from "./unlisted-ports.ts";
 import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
 
@@ -42,7 +44,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
       return skipAct(context, step, act);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
-    if (tried >= attempts && last && act.refusal) throw act.refusal(last.seen);
+    if (tried >= attempts && last && act.refusal) throw await act.refusal(last.seen);
     if (tried >= attempts)
       return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {
@@ -115,7 +117,7 @@ function resultOf(outcome: Outcome): ActOutcome {
 }
 
 async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
-  const { clock, slots } = context.runtime;
+  const { clock } = context.runtime;
   const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
   if (!before) return "unobservable";
@@ -135,7 +137,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   const judged = clock.mono();
   // Waits for a slot before the intent is written: a request must be sent within seconds of its intent, and a mass outage fills the slots.
   const slot = Promise.withResolvers<void>();
-  const sending = slots.with(context.spec.on.lane, async () => {
+  const sending = withSlot(context, async () => {
     slot.resolve();
     context.control.boundary();
     const now = clock.mono() - judged < judgedForMs ? { before, verdicts } : await judgeAgain(context, step, act, times);
@@ -196,7 +198,7 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
   const { leaves } = act;
   if (effect === "unknown") {
     await outcome(context, { step, attempt }, await settle(context, act, times, since ?? context.runtime.clock.mono(), sent));
-    if (leaves && act.leftNothing?.(seen)) await context.journal.append({ is: "cleared", kind: leaves.kind });
+    if (leaves && (await act.leftNothing?.(seen))) await context.journal.append({ is: "cleared", kind: leaves.kind });
     return;
   }
   // If the act was held back before its intent was written, there is no outcome to record. The guards say why it waits.
@@ -220,7 +222,8 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   const since = clock.now();
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
-    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe).catch((error: unknown) => {
+    const isPartOfWait = isWaitingInStep(context.journal.entries);
+    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe, { isPartOfWait }).catch((error: unknown) => {
       const mistake = explainPortError(context, error);
       if (mistake) throw mistake;
       return unobserved(error);
@@ -240,6 +243,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
       );
     const pause = pauseOf(context, since, times.everyMs);
     context.show({ status: "waiting", reason: `${act.verb}: outcome not known yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
+    await noteExecuting(context, false);
     await context.control.wait(pause);
     context.control.boundary();
   }

@@ -9,6 +9,7 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
+import { endIfRestarted } from "./restarted.ts";
 import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
@@ -86,7 +87,8 @@ export async function askGuards(guards: readonly Guard[], intent: ActIntent, lef
 
 /**
  * Asks all guards about an act now. Returns their verdicts if all allow it. Otherwise waits for the guard that holds the act back, or for a
- * person's answer, and returns `undefined`: time has passed, so the caller must observe the machine again. Throws if a guard refuses.
+ * person's answer, and returns `undefined`: time has passed, so the caller must observe the machine again. Throws if a guard refuses,
+ * or if the run's restart is no longer needed.
  */
 export async function judge(
   context: RunContext,
@@ -96,6 +98,7 @@ export async function judge(
 ): Promise<readonly Verdict[] | undefined> {
   const { journal, runtime, control, spec } = context;
   control.boundary();
+  await endIfRestarted(context);
   const intent = intentOf(context, step, act, observed);
   const verdicts = await unlessEnded(context, async (leftBehind) => {
     const never = await laterRefusals(runtime.guards, intent);
@@ -127,7 +130,7 @@ export async function judge(
     // An approval of the cordon covers the acts after it, so the question says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
-    const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
+    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
     const needless = asker && (async () => (await asker.check(intent)).says === "allow");

@@ -1,4 +1,4 @@
-import { type EventAbout, validData } from "../../bus.ts";
+import { type EventAbout, validEvent } from "../../bus.ts";
 import { orderedBy } from "../../chain.ts";
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { sourceOfRun } from "../../journal.ts";
@@ -25,7 +25,7 @@ export async function emitEvent(
 ): Promise<Pick<EventAbout, "id" | "source">> {
   const { name, position, runtime } = context;
   // An event that will be refused must not take effect.
-  const key = event.key(validData(event, data));
+  const { key, data: valid } = await validEvent(event, data);
   const [id, source] = [stableId(name.run, step), sourceOfRun(runtime.site, name.run)];
   const { actor, provenance: inherited } = emittedBy(context);
   const provenance = { ...inherited, ...(isAuto && { lsauto: true as const }) };
@@ -36,6 +36,6 @@ export async function emitEvent(
     const by = (isAuto ? undefined : orderedBy(context.event)) ?? source;
     await retryStore(context, () => takeEffect(runtime, event, key, data, { id, by, emitted: true, isAuto: provenance.lsauto }));
   }
-  await retryStore(context, () => runtime.bus.publish(event, data, { id, source, actor, provenance }), finalForEvents);
+  await retryStore(context, () => runtime.bus.publish(event, valid, { id, source, actor, provenance, key }), finalForEvents);
   return { id, source };
 }

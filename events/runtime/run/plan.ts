@@ -1,3 +1,4 @@
+import { validEvent } from "../../bus.ts";
 import { extendChain } from "../../chain.ts";
 import type { Incoming } from "../../define-event.ts";
 import { humanDuration, milliseconds } from "../../duration.ts";
@@ -13,6 +14,7 @@ import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
 import { machineSteps } from "./machine-requests.ts";
+import { secretsOf } from "./masking.ts";
 import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 
 export interface PlannedStep extends Partial<StepTitle> {
@@ -45,18 +47,18 @@ export interface Plan {
 export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Promise<Plan[]> {
   const definition = definitionOf(runtime.bus.known, incoming);
   const specs = runtime.specs.filter((spec) => spec.on === definition);
-  return Promise.all(specs.map((spec) => planFunction(runtime, spec, incoming)));
+  return Promise.all(specs.map(async (spec) => secretsOf(runtime, spec).mask(await planFunction(runtime, spec, incoming))));
 }
 
 /** @param lschain the functions that would request this run */
 async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming, lschain?: string): Promise<Plan> {
-  const data = spec.on.schema.parse(incoming.data);
+  const { data, key } = await validEvent(spec.on, incoming.data);
   const event = eventFor(spec, {
     specversion: "1.0",
     id: "plan",
     source: incoming.source,
     type: spec.on.type,
-    subject: spec.on.key(data),
+    subject: key,
     datacontenttype: "application/json",
     lsversion: spec.on.version,
     ...ownerOf(runtime.bus.known, spec.on),
@@ -126,7 +128,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       if (result === undefined) add({ step: name, what: "checked" });
       else
         add(
-          { step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) },
+          { step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: await says(result) }) },
           { matters: says !== undefined },
         );
       return result;

@@ -1,4 +1,4 @@
-import { validData } from "../../bus.ts";
+import { type StoredEvent, validEvent } from "../../bus.ts";
 import type { EventDefinition } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
@@ -15,10 +15,12 @@ import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { emitEvent } from "./emit.ts";
+import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import { childSteps } from "./restart.ts";
 import type { StepMemory } from "./step-memory.ts";
+import { supervise } from "./supervised.ts";
 import { explainPortError } from "./unlisted-ports.ts";
 import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
@@ -64,7 +66,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const tryIt = (halt?: AbortSignal) =>
           withAttempts(context, name, work, { attempts, timeoutMs: milliseconds(timeout), marks, halt });
         const result = await (guarded ? underGuard(context, name, tryIt) : tryIt());
-        if (leaves && leftNothing?.(result)) await journal.append({ is: "cleared", kind: leaves.kind });
+        if (leaves && (await leftNothing?.(result))) await journal.append({ is: "cleared", kind: leaves.kind });
         if (clears) await journal.append({ is: "cleared", kind: clears });
         await memory.record(name, result as Json | undefined);
         return result;
@@ -139,7 +141,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const { left } = await countdown(context, name, milliseconds(within), { event: event.type });
         for (;;) {
           const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
-          const match = news.find((item) => where?.(item.event.data) ?? true);
+          const match = await findMatch(news, where);
           if (match || left() <= 0) {
             await memory.record(name, match?.event.data as Json | undefined, match && { position: match.position });
             return match?.event.data;
@@ -158,8 +160,8 @@ export function createStep(memory: StepMemory): FunctionStep {
     emit: (name, event, data) =>
       memory.enter(name, async () => {
         if (memory.done(name, true)) return;
-        validData(event, data);
-        if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
+        const { key } = await validEvent(event, data);
+        if (event.intends && context.spec.acts.length > 0 && key === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
             `step "${name}" emits ${event.type} for ${context.name.key}, the machine that this run has claimed`,
@@ -172,7 +174,17 @@ export function createStep(memory: StepMemory): FunctionStep {
         await memory.record(name, undefined);
       }),
   };
-  return step;
+  if (context.spec.own) supervise(step, memory);
+  return withMaskedArguments(step, context);
+}
+
+/** `where` is awaited, like every callback of site code, because that code may be in another process. */
+async function findMatch<Data>(
+  events: readonly StoredEvent<Data>[],
+  where: ((data: Data) => boolean) | undefined,
+): Promise<StoredEvent<Data> | undefined> {
+  for (const item of events) if ((await where?.(item.event.data)) ?? true) return item;
+  return undefined;
 }
 
 /** Records a mark before it is set. The guards are asked first, because a machine with trust `observe` must not even be cordoned. */
@@ -234,7 +246,7 @@ async function withAttempts<Result>(
   for (;;) {
     control.boundary();
     try {
-      return await inSlot(context, timeoutMs, tryOnce, marks ? () => confirmOwnership(context) : undefined);
+      return await inSlot(context, timeoutMs, tryOnce, { first: marks ? () => confirmOwnership(context) : undefined });
     } catch (error) {
       control.boundary();
       if (halt?.aborted) throw error;

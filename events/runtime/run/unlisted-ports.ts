@@ -7,15 +7,20 @@ type Caller = Pick<RunContext, "runtime" | "spec">;
 /** The names that each run has looked for in its ports in vain, the latest first. */
 const missed = new WeakMap<Caller, readonly string[]>();
 
-/** The ports that a handler gets. Only a name that they lack reaches the prototype, which records it. */
-export function watchedPorts(caller: Caller): Readonly<Record<string, unknown>> {
+/** Calls `onMissing` when a member is read that the object lacks. Only such a name reaches the prototype. */
+export function watchMissing<Ports extends object>(ports: Ports, onMissing: (name: string) => void): Ports {
   const get = (target: object, name: string | symbol): unknown => {
-    if (typeof name === "string" && Object.hasOwn(caller.runtime.ports, name))
-      missed.set(caller, [...new Set([name, ...(missed.get(caller) ?? [])])]);
+    if (typeof name === "string") onMissing(name);
     return Reflect.get(target, name);
   };
-  return Object.setPrototypeOf(portsOf(caller.runtime, caller.spec), new Proxy({}, { get }));
+  return Object.setPrototypeOf(ports, new Proxy({}, { get }));
 }
+
+/** The ports that a handler gets. */
+export const watchedPorts = (caller: Caller): Readonly<Record<string, unknown>> =>
+  watchMissing(portsOf(caller.runtime, caller.spec), (name) => {
+    if (Object.hasOwn(caller.runtime.ports, name)) missed.set(caller, [...new Set([name, ...(missed.get(caller) ?? [])])]);
+  });
 
 /** The error to report instead, if this one came from reading a member of an unlisted port. No retry can fix that. */
 export function explainPortError(caller: Caller, error: unknown): TerminalError | undefined {

@@ -7,7 +7,9 @@ import { withTitle } from "../../step-titles.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
+import { forgetExecuting } from "../run/crashes.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
+import { maskFact, secretsOf } from "../run/masking.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import { createIndexWriter, type IndexWriter } from "./run-index.ts";
 
@@ -86,6 +88,7 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
           return "let-go";
         },
       );
+      await forgetExecuting(one.context);
       await one.flushed();
       one.executing = undefined;
       if (left === "let-go") orphans.request();
@@ -181,19 +184,23 @@ function activeRunOf(
   const name = { run, function: spec.id, key: started.key };
   const writer = { store, clock, worker: runtime.worker(), signal: control.signal, givesUp: () => control.stopping };
   const journal = createJournal({ ...writer, run, subject, entries, last });
+  const secrets = secretsOf(runtime, spec);
   const watched: Journal = {
     ...journal,
-    async append(fact) {
+    async append(given) {
+      const fact = maskFact(secrets, given);
       const stored = await journal.append(fact);
       runtime.log.fact(name, withTitle(spec, fact, entries));
       return stored;
     },
   };
   // Another revision may have recorded the event in an older form.
-  const present = (started.revision ?? 0) === (spec.revision ?? 0) ? undefined : upcast(spec.on, started.event);
+  const isOlder = (started.revision ?? 0) !== (spec.revision ?? 0) && !spec.on.remote;
+  const present = isOlder ? upcast(spec.on, started.event) : undefined;
   const event = { ...started.event, ...(present && "data" in present && present) } as StoredCloudEvent;
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });
-  return { context: { ...base, show }, decisions: [], executing: undefined, flushed, listed };
+  const showMasked: typeof show = (state) => show({ ...state, reason: secrets.mask(state.reason) });
+  return { context: { ...base, show: showMasked }, decisions: [], executing: undefined, flushed, listed };
 }

@@ -10,6 +10,7 @@ import { createLocalProblems, withLocalProblems } from "../../local-problems.ts"
 import { parseRate } from "../../reservations.ts";
 import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
+import { createSecrets, type SiteSecrets } from "../../secrets.ts";
 import { eventsOf } from "../../shadowing.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
@@ -43,6 +44,8 @@ export interface BaseOptions {
    * need. It must change nothing and must not throw. The run may never start, or start on another worker.
    */
   readonly prepare?: Prepare;
+  /** Given to functions as the port `secrets`, and masked in what they store. Default none. */
+  readonly secrets?: SiteSecrets;
 }
 
 export interface WorkerOptions {
@@ -55,7 +58,7 @@ export interface WorkerOptions {
   readonly explainOutage?: RuntimeContext["explainOutage"];
   readonly notify?: RuntimeContext["notify"];
   readonly log?: RuntimeLog;
-  /** How many runs may work at the same time; default 32. Operators' runs do not count. */
+  /** How many runs may work at the same time; default 32. Each of a site's functions has as many. Operators' runs do not count. */
   readonly slots?: number;
   readonly approvers?: string;
   /** Which kinds of plans need a second person's approval; default none. */
@@ -107,19 +110,20 @@ const longestWindow = (functions: readonly FunctionSpec[]): number => {
 
 /** Creates the first part of a worker. `createWorkerOn` adds the rest. */
 export function createWorkerBase(options: BaseOptions): WorkerBase {
-  const { store, clock, site, functions, check, precedence = {}, prepare } = options;
+  const { store, clock, site, functions, check, precedence = {}, prepare, secrets = createSecrets() } = options;
   const records = recordsIn(store, clock, longestWindow(functions));
   const localProblems = createLocalProblems(clock);
   const runtime: BaseContext = {
     site,
     store,
     clock,
-    bus: createBus(store, eventsOf(functions, options.events)),
+    bus: createBus(store, eventsOf(functions, options.events), secrets),
     picture: createFleetPicture(store, clock),
     ...records,
     localProblems,
     attention: withLocalProblems(records.attention, localProblems, clock),
     specs: functions,
+    secrets,
     precedence: typeof precedence === "function" ? precedence : precedenceOf(precedence),
   };
   return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
@@ -130,13 +134,17 @@ export const createWorker = (options: BaseOptions & WorkerOptions): Worker => cr
 
 /** Creates the worker of a base. It is not started. */
 export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker {
-  const { store, clock } = base.runtime;
-  const { log = silent, leases = leaseTimes } = options;
+  const { store, clock, secrets } = base.runtime;
+  const { log: output = silent, leases = leaseTimes } = options;
+  const log: RuntimeLog = {
+    fact: (run, fact) => output.fact(run, fact),
+    note: (level, message, ...about) => output.note(level, secrets.mask(message), ...about),
+  };
   const lease = createWorkerLease({ store, clock, times: leases, log, machines: options.machines });
   let restored: Restored | undefined;
   const shared: GuardSources["runtime"] = {
     ...base.runtime,
-    ports: options.ports,
+    ports: { secrets: secrets.port, ...options.ports },
     makeSafe: options.makeSafe ?? leaveToPeople,
     planActs: options.planActs,
     explainOutage: options.explainOutage,
@@ -165,7 +173,17 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const signals = createRunSignals(runtime, active, orphans);
   const halted = new AbortController();
   const admission = createAdmission(runtime, options.machines?.count ?? 0);
-  const parts: WorkerParts = { runtime, runs, active, admission, signals, orphans, leased: lease.held, halted: halted.signal };
+  const parts: WorkerParts = {
+    runtime,
+    runs,
+    active,
+    admission,
+    signals,
+    orphans,
+    leased: lease.held,
+    isOwn: lease.isOwn,
+    halted: halted.signal,
+  };
   let stops: Stop[] = [];
   let stopSignals: Stop | undefined;
 
