@@ -51,7 +51,8 @@ export const maintenanceInvariants: Readonly<Record<string, (sent: Sent, site: S
     if (verb === "taint-out-of-service") return `a drill taints ${machine}`;
     if (verb !== "force-off" && !(verb === "mains-off" && box.up())) return undefined;
     const isAgreed = site.observed.runs.get(run)?.yes.some((question) => /forced off once|Turn its outlets off anyway/.test(question));
-    if (!isAgreed || (verb === "force-off" && box.facts.role !== "worker")) return `a drill forces ${machine} off, and nobody agreed to that`;
+    if (!isAgreed || (verb === "force-off" && box.facts.role !== "worker"))
+      return `a drill forces ${machine} off, and nobody agreed to that`;
     return box.isReady() && !box.node.unschedulable ? `a drill forces ${machine} off while it takes pods` : undefined;
   },
 

@@ -154,7 +154,15 @@ export const entry = component<Titled<Entry>>()(
         until: z.number(),
         position,
       }),
-      entryOf("decided", { step, digest: z.string(), approved: z.boolean(), who: z.string(), door, note: z.string().exactOptional(), unprompted: z.literal(true).exactOptional() }),
+      entryOf("decided", {
+        step,
+        digest: z.string(),
+        approved: z.boolean(),
+        who: z.string(),
+        door,
+        note: z.string().exactOptional(),
+        unprompted: z.literal(true).exactOptional(),
+      }),
       entryOf("parked", { step, reason, undo: z.array(z.string()), position }),
       entryOf("word", { step, word: z.enum(["happened", "did-not-happen", "abandon"]), who: z.string(), door }),
       entryOf("finished", {

@@ -1,4 +1,14 @@
-import { type Act, DeviceError, type Entry, explain, type PastAct, RefusedError, type Step, TerminalError, UnsupportedError } from "#events";
+import {
+  type Act,
+  DeviceError,
+  type Entry,
+  explain,
+  type PastAct,
+  RefusedError,
+  type Step,
+  TerminalError,
+  UnsupportedError,
+} from "#events";
 import type { Ports } from "../../define.ts";
 import { probeWhileOff, proveAlive } from "../../fragments/alive.ts";
 import { actWhenDrained } from "../../fragments/drained.ts";

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError, UnsupportedError } from "#events";
-import { drillLapsed } from "#functions/fleet/drills.ts";
-import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { readBoots } from "#functions/fleet/boots.ts";
+import { drillLapsed } from "#functions/fleet/drills.ts";
 import { readReport } from "#functions/outages/report.ts";
+import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { type FedSite, machine, pi, server, serves, startFed } from "../mains-site.ts";
-import { minutes, startSite } from "../repair/site.ts";
 import { fastSite } from "../recovery/fast-site.ts";
+import { minutes, startSite } from "../repair/site.ts";
 import { inNoTime, operatorOf, screenOf } from "../scaling/operator.ts";
 
 const drill = (site: FedSite, forceOff: unknown = "if-safe") => site.order("drill-requested", { forceOff });

@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { problem, replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
+import { samples } from "#test/lab/redfish-samples.ts";
+import { smallRack, startScene } from "./lab.ts";
+
+test("a drill fails on a Redfish BMC that refuses ForceOff, and the machine keeps running", async (context) => {
+  const identity = { uuid: "7d3f1a52-6b0e-4c19-9a47-52e8c1d0b6a4", serial: "SAMPLE0001" };
+  const bmc = await startReplay(samples["gpu-board"]);
+  context.onTestFinished(() => bmc.close());
+  bmc.intercept = ({ body }) => (body.includes("ForceOff") ? problem(400, "ActionParameterValueNotInList") : undefined);
+  const login = { user: replayLogin.user, password: `\${env:BMC_PASSWORD}`, tls: { pin: bmc.fingerprint() } };
+  const written = { kind: "redfish", address: "127.0.0.1", port: bmc.port, ...login };
+  const scene = await startScene(context, {
+    machines: smallRack("none", { identity }),
+    change: ({ machines: [gpu = { name: "" }] }) => Object.assign(gpu, identity, { bmc: written }),
+    env: { BMC_PASSWORD: replayLogin.password },
+  });
+  const [system = ""] = Object.entries(bmc.resources).flatMap(([path, { Actions = "" }]) =>
+    JSON.stringify(Actions).includes("ComputerSystem.Reset") ? path : [],
+  );
+  bmc.wire(system, scene.host("gpu"));
+  await scene.call("POST", "/v1/events", { type: "drill-requested", data: { machine: "gpu", forceOff: "if-safe" } });
+  await scene.decide(await scene.question("gpu"), true);
+  const reason = expect.stringMatching(/back in service.*400 ActionParameterValueNotInList/);
+  expect((await scene.ended("gpu", "drill")).last).toMatchObject({ status: "failed", reason });
+  expect(scene.host("gpu").power()).toBe("on");
+});
