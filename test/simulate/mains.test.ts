@@ -152,6 +152,15 @@ test("mended: the judge gives no time to switch on the outlet of a machine that 
   await expectNoViolation(happenings, 0.05);
 });
 
+test("drills that force machines off, through a BMC and at outlets, break no promise", async () => {
+  const happenings = ["worker-4", "worker-1"].flatMap((machine, index) => [
+    happening(600 + 1800 * index, "drill", machine),
+    happening(660 + 1800 * index, "approve", machine),
+  ]);
+  const story = (await expectNoViolation(happenings, 0.05)).join("\n");
+  expect(story).toMatch(/intent "forced cycle: power off".*intent "forced cycle: switch /s);
+});
+
 test("an old off and a shared meter break no promise", async () => {
   const happenings = [
     happening(300, "its outlets go off", "worker-1", 3600),
