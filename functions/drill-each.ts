@@ -1,5 +1,5 @@
 import { drillRequested, drillsRequested, explain, listed, TerminalError } from "#events";
-import { coversForceOff } from "./drill/rules/force-off.ts";
+import { coversForceOff, forceOffWish } from "./drill/rules/force-off.ts";
 import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
 import { drillAgreement } from "./fleet/drills.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
@@ -20,7 +20,8 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { confirm, manualReboot, now, reason } = event.data;
-    const plan = await step.read("find the order", (signal) => planDrills(event.data, ports, signal), { timeout: "10m" });
+    const wanted = { ...event.data, forceOff: forceOffWish(event, ports.inventory.site) };
+    const plan = await step.read("find the order", (signal) => planDrills(wanted, ports, signal), { timeout: "10m" });
     const approval = await step.approve(drillAgreement.asked, { ask: drillsQuestion(plan), plan, within: "24h", kinds: ["fleet"] });
     const wish = plan.forceOff && coversForceOff(plan.forceOff, approval) ? plan.forceOff : undefined;
 

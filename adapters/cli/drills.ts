@@ -20,7 +20,7 @@ type Options = SendOptions & SelectOptions & { readonly confirm?: string | undef
 
 /** What a drill's event says for its flags. With `--yes` a script may be at work, which gets no forced power-off unless it asks for one. */
 export function drillData({ confirm, forceOff, manualReboot, now, yes }: Options): Record<string, unknown> {
-  return { confirm, manualReboot, now, forceOff: (forceOff ?? (!yes && "if-safe")) || undefined };
+  return { confirm, manualReboot, now, forceOff: forceOff ?? (yes ? false : undefined) };
 }
 
 /**

@@ -32,6 +32,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/checks.* checksRecord",
     "seen/control-plane.etcd etcdRecord (heartbeat)",
     "seen/drift.compared comparedRecord",
+    "seen/executing.* executing (heartbeat)",
     "seen/feed.position positionRecord",
     "seen/fence.failed-taint failedTaintRecord",
     "seen/firmware-drift.* firmwareDriftRecord",

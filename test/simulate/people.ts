@@ -90,7 +90,7 @@ export const byPeople = {
   on: order(4, powerOnRequested.type, "lightsout power on %"),
   cycle: order(3, powerCycle.type, "lightsout power cycle %"),
   "cycle --hard": order(3, powerCycle.type, "lightsout power cycle % --hard", () => ({ hard: true })),
-  drill: order(1, drillRequested.type, "lightsout drill %", () => ({ forceOff: "if-safe" })),
+  drill: order(1, drillRequested.type, "lightsout drill %"),
   upgrade: order(1, upgradeRequested.type, "lightsout upgrade % to the next version", ({ machine }, scene) => ({
     version: otherVersion(scene, machine),
   })),

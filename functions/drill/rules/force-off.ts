@@ -1,4 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
+import { runOfSource } from "#events";
 import type { ForceOffWish } from "../../rules/drill.ts";
 import { isCutByOutlets } from "../../rules/mains.ts";
 import { cannotBeCut } from "../../rules/ways.ts";
@@ -29,3 +30,9 @@ export function forceOffText(machine: Machine, whyNot: string | null): string {
   const way = isCutByOutlets(machine) ? "at its outlets" : "through its BMC";
   return `It is then forced off once ${way}, without a shutdown, as in a recovery. To skip that, decline and use --no-force-off.`;
 }
+
+/** A run that sends a drill must ask for the forced power-off, because its own approval may be from a release that had none. */
+export const forceOffWish = (
+  { data, source }: { readonly source: string; readonly data: { readonly forceOff?: ForceOffWish | false | undefined } },
+  site: string,
+): ForceOffWish | false => data.forceOff ?? (runOfSource(site, source) === undefined && "if-safe");

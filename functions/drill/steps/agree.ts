@@ -6,7 +6,7 @@ import { outletIds, requireOutlets } from "../../probes/mains.ts";
 import type { ForceOffWish } from "../../rules/drill.ts";
 import { mayForceSteps } from "../../rules/journals.ts";
 import { concernsOf, type OutletIds } from "../../rules/mains.ts";
-import { coversForceOff, forceOffText, whyNotForced } from "../rules/force-off.ts";
+import { coversForceOff, forceOffText, forceOffWish, whyNotForced } from "../rules/force-off.ts";
 import { readStorageNodes } from "./forced-cycle.ts";
 
 /** The event that orders a drill. */
@@ -28,7 +28,8 @@ interface Agreed {
 
 /** Asks a person for a drill, unless they have agreed to it with others, and decides whether it forces the machine off. */
 export async function agreeToDrill(event: Order, hardware: Drill["hardware"], step: Step, ports: Asking): Promise<Agreed> {
-  const { forceOff, machine } = event.data;
+  const { machine } = event.data;
+  const forceOff = forceOffWish(event, ports.inventory.site);
   const ask = `Drain ${machine}, power-cycle it, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
   if (!forceOff) return { outlets: (await approve(event, { ask, hardware }, step, ports)).outlets, isForced: false };
 

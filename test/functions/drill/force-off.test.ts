@@ -10,7 +10,7 @@ import { fastSite } from "../recovery/fast-site.ts";
 import { minutes, startSite } from "../repair/site.ts";
 import { inNoTime, operatorOf, screenOf } from "../scaling/operator.ts";
 
-const drill = (site: FedSite, forceOff: unknown = "if-safe") => site.order("drill-requested", { forceOff });
+const drill = (site: FedSite, forceOff?: unknown) => site.order("drill-requested", forceOff === undefined ? {} : { forceOff });
 const stored = (site: FedSite) => site.runtime.settings.drill(machine);
 const cuts = (site: FedSite) => site.sent().filter((verb) => verb === "force-off").length;
 
@@ -48,9 +48,9 @@ test("a switch that cannot identify its machine is forced off only after a secon
   expect([await site.agreed(run), cuts(site), (await stored(site))?.forceOff]).toEqual(["ok", 1, "passed"]);
 });
 
-test("a request without forceOff, as of an earlier release, gets none; its drill is valid, and why says what it did not test", async () => {
+test("a request that opts out gets none; its drill is valid, and why says what it did not test", async () => {
   const site = await startFed({});
-  const run = await site.order("drill-requested");
+  const run = await drill(site, false);
   expect(await site.question(run)).not.toMatch(/force/);
   expect((await screenOf(site).run(run)).toCome.map(({ what }) => what).join()).not.toMatch(/Force/);
   expect([await site.agreed(run), cuts(site)]).toEqual(["ok", 0]);
@@ -155,7 +155,8 @@ test("a plan shows the forced power-off", async () => {
 });
 
 test.each([
-  [undefined, false, [undefined, undefined]],
+  [false, false, [undefined, undefined]],
+  [undefined, false, ["passed", undefined]],
   ["if-safe", false, ["passed", undefined]],
   ["if-safe", true, [undefined, undefined]],
   [true, true, ["passed", "passed"]],
@@ -163,9 +164,9 @@ test.each([
   const site = await startFed({});
   site.world.storage.holders.set("other", "it runs Ceph OSD 3");
   const machines = [machine, "other"];
-  const run = await site.say("drills-requested", { machines, ...(forceOff && { forceOff }) });
+  const run = await site.say("drills-requested", { machines, ...(forceOff !== undefined && { forceOff }) });
   const question = await site.question(run);
-  expect([question.includes("forced off once"), question.includes("except other")]).toEqual([Boolean(forceOff), forceOff === "if-safe"]);
+  expect([question.includes("forced off once"), question.includes("except other")]).toEqual([forceOff !== false, typeof forceOff !== "boolean"]);
   await (yes ? command(site, "approve", run, "--yes") : site.answer(run, true));
   expect(await site.ended(run)).toBe("ok");
   expect(await Promise.all(machines.map(async (name) => (await site.runtime.settings.drill(name))?.forceOff))).toEqual(expected);
