@@ -44,6 +44,7 @@ export {
 // The built-in events.
 
 export {
+  acceptanceWithdrawn, 
   approvalDecided, approvalRequested, attestationEnded, auditNoted, 
   baselineAccepted,batteryBackRequested, batteryOffRequested, bmcAlerted, bmcRestartRequested, bootRefused,
   bootstrapRequested, 
@@ -53,7 +54,7 @@ export {
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
-  powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, removalRequested, repairDue, repairRequested,
+  powerOnRequested, problemAccepted,rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, removalRequested, repairDue, repairRequested,
   replacementAccepted, reviveRequested, rolloutRequested,
   runCancelRequested, runFinished, runParked, runReleased, runResumeRequested, runSuperseded, scaleUpRequested, servingRequested,
   sleepRequested, trustChanged, upgradeRequested, upgradeRolledBack, wakeRequested,

@@ -16,6 +16,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
   Status: {
     status: async () => (await import("./commands/status.ts")).statusCommand,
     attention: async () => (await import("./commands/attention.ts")).attentionCommand,
+    accept: async () => (await import("./commands/accept.ts")).acceptCommand,
     machines: async () => (await import("./commands/machines.ts")).machinesCommand,
     why: async () => (await import("./commands/why.ts")).whyCommand,
     report: async () => (await import("./commands/report.ts")).reportCommand,

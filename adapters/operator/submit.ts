@@ -1,5 +1,6 @@
 import {
   type Accepted,
+  acceptanceWithdrawn,
   approvalDecided,
   type Entry,
   type EventDefinition,
@@ -8,9 +9,11 @@ import {
   inventoryAccepted,
   isUnlisted,
   LightsoutError,
+  listed,
   offAttested,
   offersCommand,
   peakCorrected,
+  problemAccepted,
   type RunSummary,
   replacementAccepted,
   runCancelRequested,
@@ -116,6 +119,8 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
     });
   }),
   condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
+  condition(problemAccepted, checkAcceptable),
+  condition(acceptanceWithdrawn, checkAcceptable),
 ]);
 
 /** The event types that need the role admin, and their names in errors. */
@@ -201,5 +206,26 @@ async function checkUnaccepted(operator: OperatorApi, id: string): Promise<void>
       waiting === undefined
         ? "`lightsout config check` shows any file that is waiting"
         : `The newest is ${waiting}; first check which machines are missing from it`,
+  });
+}
+
+/** Throws `LO_PROBLEM_UNKNOWN` unless the list has this problem with these machines, open or accepted, and it can be accepted. */
+async function checkAcceptable(
+  operator: OperatorApi,
+  { machines = [], problem }: { readonly problem: string; readonly machines?: readonly string[] | undefined },
+): Promise<void> {
+  const all = await operator.attention();
+  const entries = all.filter((entry) => offersCommand(entry, "accept", problem));
+  const affected = new Set(entries.flatMap((entry) => entry.machines));
+  const others = machines.filter((machine) => !affected.has(machine));
+  if (entries.length > 0 && others.length === 0) return;
+  const why =
+    entries.length > 0
+      ? `The problem ${problem} does not list ${listed(others)}`
+      : all.some(({ id }) => id === problem)
+        ? `The problem ${problem} cannot be accepted`
+        : `No problem has the id "${problem}"`;
+  throw new LightsoutError("LO_PROBLEM_UNKNOWN", why, {
+    hint: "`lightsout attention` shows the command for each problem that you can accept",
   });
 }

@@ -6,6 +6,7 @@ import { shellWord } from "../shell-word.ts";
 export type Verb =
   | "approve" | "attest" | "cancel" | "capacity" | "check" | "config accept" | "config apply" | "config check" | "config diff" | "doctor"
   | "remove" | "replace"
+  | "accept" | "log"
   | "baseline accept" | "baseline show"
   | "firmware" | "functions" | "functions pause" | "functions resume" | "reload"
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"

@@ -6,13 +6,14 @@ import { healthOutline } from "../health-outline.ts";
 import { type RecordFilter, recordChanges, watchAll } from "../inputs.ts";
 import { alertsRecord, powerRecord } from "../power-seen.ts";
 import type { Stop } from "../store.ts";
+import { isAcceptanceKey } from "./acceptances.ts";
 import type { Problem } from "./problem.ts";
 import { createUpdateSkipper } from "./skip.ts";
 import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
 
 /** The list is checked at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;
-const seenCauses = [powerRecord.isKey, alertsRecord.isKey, gpusRecord.isKey, healthOutline.isKey];
+const seenCauses = [powerRecord.isKey, alertsRecord.isKey, gpusRecord.isKey, healthOutline.isKey, isAcceptanceKey];
 /** The records whose changes are listed at once. */
 const causes: RecordFilter = {
   runs: true,

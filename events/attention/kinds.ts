@@ -46,6 +46,9 @@ const kinds = {
   "repeat-offender": {},
   "shared-outages": {},
 
+  // Faults that people live with
+  accepted: {},
+
   // Runs that wait
   question: { ...wait, inheritsUrgency: true },
   parked: wait,

@@ -3,7 +3,7 @@ import { isSameJson } from "../json.ts";
 import { createRecords } from "../records.ts";
 import { type EventStore, encodeToken } from "../store.ts";
 import type { Action } from "./command.ts";
-import { severities } from "./problem.ts";
+import { type Problem, severities } from "./problem.ts";
 
 /** Something that needs a person. The entry stays on the list until its cause is over. */
 export interface AttentionEntry {
@@ -34,7 +34,7 @@ export interface AttentionEntry {
 }
 
 /** An entry as passed to `raise`. By default, `since` is the time when the entry was first raised. */
-export type NewEntry = Omit<AttentionEntry, "since"> & Partial<Pick<AttentionEntry, "since">>;
+export type NewEntry = Omit<AttentionEntry, "since"> & Partial<Pick<AttentionEntry, "since">> & Pick<Problem, "faults">;
 
 /** The durable list of what needs a person. */
 export interface Attention {
@@ -49,7 +49,7 @@ export interface Attention {
 }
 
 /** An entry as it is stored, with the source that keeps it up to date, if there is one. */
-export type StoredEntry = AttentionEntry & { readonly source?: string };
+export type StoredEntry = AttentionEntry & Pick<Problem, "faults"> & { readonly source?: string };
 
 export function createAttention(store: EventStore, clock: Clock): Attention {
   const records = createRecords<StoredEntry>(store.kv, "attention");
@@ -62,7 +62,7 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
     });
   return {
     async all() {
-      return (await kept()).map(({ source: _, ...entry }) => entry).toSorted(byUrgency);
+      return (await kept()).map(({ source: _, faults: _faults, ...entry }) => entry).toSorted(byUrgency);
     },
     async raise(entry) {
       await raise(entry);

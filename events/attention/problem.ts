@@ -15,6 +15,12 @@ export interface Advice {
   readonly commands: readonly Command[];
 }
 
+/** The machines that have the same fault. */
+export interface FaultGroup {
+  readonly key: string;
+  readonly machines: readonly string[];
+}
+
 /** Something that needs a person. Code decides by its kind, machines and commands; its sentences are only shown. */
 export interface Problem extends Advice {
   readonly kind: ProblemKind;
@@ -33,6 +39,8 @@ export interface Problem extends Advice {
   readonly since?: string;
   /** How long it must last without a break before it is listed. Default 0. */
   readonly afterMs?: number;
+  /** What `lightsout accept` would accept. Set by `acceptableProblems`. */
+  readonly faults?: readonly FaultGroup[];
 }
 
 /** Returns the current problems. If it rejects, or returns `undefined` because it cannot know yet, its entries stay as they are. */

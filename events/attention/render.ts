@@ -5,7 +5,7 @@ import { type Problem, problemId } from "./problem.ts";
 
 /** The entry that people see for a problem. A command that is offered twice is shown once. */
 export function renderProblem(problem: Problem): NewEntry {
-  const { commands, hands, kind, machines, run, severity, since, what, why } = problem;
+  const { commands, faults, hands, kind, machines, run, severity, since, what, why } = problem;
   const actions = new Map(commands.filter(isAction).map((action) => [commandText(action), action]));
   return {
     id: problemId(problem),
@@ -20,5 +20,6 @@ export function renderProblem(problem: Problem): NewEntry {
     actions: [...actions.values()],
     ...(isProblemKind(kind) && { help: commandText(lightsout("help problem", kind)) }),
     ...(since !== undefined && { since }),
+    ...(faults && { faults }),
   };
 }

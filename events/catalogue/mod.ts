@@ -33,6 +33,7 @@ export {
   recoveryRequested,
 } from "./node.ts";
 export {
+  acceptanceWithdrawn,
   attestationEnded,
   auditNoted,
   freezeReleased,
@@ -44,6 +45,7 @@ export {
   inventoryAccepted,
   offAttested,
   peakCorrected,
+  problemAccepted,
   replacementAccepted,
   runCancelRequested,
   runResumeRequested,

@@ -132,3 +132,16 @@ export const functionResumed = defineEvent("function-resumed", {
   schema: z.strictObject({ function: z.string().min(1) }),
   key: (data) => data.function,
 });
+
+/** The id of a problem on the attention list. Without `machines`, all its faults are meant. */
+const faults = z.strictObject({
+  problem: z.string().min(1).max(320),
+  machines: z.array(machine).min(1).optional(),
+  reason: z.string().max(500).optional(),
+});
+
+/** Accept the faults that a problem lists now. They no longer need attention, but new faults do. */
+export const problemAccepted = defineEvent("problem-accepted", { origin: "operator", schema: faults, key: (data) => data.problem });
+
+/** Withdraw the acceptance of a problem's faults. */
+export const acceptanceWithdrawn = defineEvent("acceptance-withdrawn", { origin: "operator", schema: faults, key: (data) => data.problem });

@@ -1,5 +1,7 @@
+import { acceptFaults, withdrawAcceptance } from "../attention/acceptances.ts";
 import { recoveryRequested } from "../catalogue/node.ts";
 import {
+  acceptanceWithdrawn,
   attestationEnded,
   freezeReleased,
   freezeRequested,
@@ -9,6 +11,7 @@ import {
   holdRequested,
   offAttested,
   peakCorrected,
+  problemAccepted,
   replacementAccepted,
   trustChanged,
 } from "../catalogue/operator.ts";
@@ -22,8 +25,8 @@ import { frozenByLightsout, type Hold, replaceBoard } from "../settings.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
- * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, pauses, holds, trust, attestations, peaks
- * and desired power. The desired power is reverted if the run that the event starts ends without an act.
+ * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, pauses, holds, trust, attestations, peaks,
+ * acceptances and desired power. The desired power is reverted if the run that the event starts ends without an act.
  */
 export async function takeEffect(
   runtime: Pick<RuntimeContext, "clock" | "incidents" | "ledger" | "settings" | "specs" | "store">,
@@ -78,6 +81,8 @@ export async function takeEffect(
     const { machine, reason, until } = data;
     await settings.setAttestation(machine, { by: about.by, reason, since, until });
   } else if (is(attestationEnded, data)) await settings.setAttestation(data.machine, undefined);
+  else if (is(problemAccepted, data)) await acceptFaults(runtime.store, data, { by: about.by, since });
+  else if (is(acceptanceWithdrawn, data)) await withdrawAcceptance(runtime.store, data);
   else if (is(functionPaused, data))
     await setPause(runtime.store, key, { isPaused: true, by: about.by, since, ...(data.reason && { reason: data.reason }) });
   else if (is(functionResumed, data)) await setPause(runtime.store, key, { isPaused: false, by: about.by, since });

@@ -13,6 +13,8 @@ export const errorGroups = {
   pod: { 404: ["LO_UNKNOWN_POD"] },
   /** It names a kind of problem. */
   problemKind: { 404: ["LO_HTTP_PATH"] },
+  /** It names a problem that can be accepted. */
+  problem: { 404: ["LO_PROBLEM_UNKNOWN"] },
   /** It names a run, or the beginning of its id. */
   run: { 404: ["LO_UNKNOWN_RUN"], 409: ["LO_RUN_AMBIGUOUS"] },
   /** It changes a run, which must not have ended and must be at the step that the request names. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { approvalDecided, findProblemHelp } from "#events";
+import { acceptanceWithdrawn, approvalDecided, findProblemHelp, problemAccepted } from "#events";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, attentionEntry, question } from "../schema/fleet.ts";
@@ -25,6 +25,24 @@ export const attentionRoutes: readonly Route[] = [
     notes: "Sorted by urgency, then oldest first. An entry clears automatically when its cause is resolved.",
     responses: { 200: z.strictObject({ now: timestamp.describe("server time"), attention: z.array(attentionEntry) }) },
     handle: async ({ operator }) => json({ now: new Date(operator.now()).toISOString(), attention: await operator.attention() }),
+  }),
+  route({
+    ...sendsEvent("acceptProblem", "fleet", "problem"),
+    method: "POST",
+    path: "/v1/attention/accept",
+    summary: "accepts the faults that a problem lists now; they become news until they end",
+    body: problemAccepted.schema,
+    responses: { 202: acceptedSchema },
+    handle: async (request) => accepted(await submit(request, { type: problemAccepted.type, data: request.body })),
+  }),
+  route({
+    ...sendsEvent("withdrawAcceptance", "fleet", "problem"),
+    method: "POST",
+    path: "/v1/attention/withdraw",
+    summary: "withdraws the acceptance of a problem's faults",
+    body: acceptanceWithdrawn.schema,
+    responses: { 202: acceptedSchema },
+    handle: async (request) => accepted(await submit(request, { type: acceptanceWithdrawn.type, data: request.body })),
   }),
   route({
     id: "getProblemHelp",

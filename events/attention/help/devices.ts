@@ -2,6 +2,11 @@ import { type HelpByKind, step } from "./entry.ts";
 
 /** Devices, checks and GPUs. */
 export const deviceHelp = {
+  accepted: {
+    meaning: "Someone accepted this fault, so it sends no alert and does not fail status --check.",
+    causes: "An operator ran lightsout accept. The acceptance ends when the fault does, and does not cover new faults.",
+    steps: [step("To report the fault again, withdraw the acceptance", "lightsout accept <problem> --undo")],
+  },
   baseline: {
     meaning: "The machine provides fewer devices or less capacity than it did before.",
     causes: "Failed hardware, a missing driver, a failed device plugin or storage pod, or an intended change.",

@@ -45,7 +45,8 @@ test.for([
   "trust-changed",
   "function-paused",
   "function-resumed",
-  "baseline-accepted",
+  "problem-accepted",
+  "acceptance-withdrawn",
   "inventory-accepted",
   "replacement-accepted",
 ])("a program's %s is refused and audited", async (type) => {
