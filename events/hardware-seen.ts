@@ -27,6 +27,8 @@ export interface Hardware {
   /** The BMC's verdict on the whole machine, which also covers other parts, such as processors. */
   readonly system: PartHealth;
   readonly faults: readonly PartFault[];
+  /** The BMC was too busy to list some parts, so faults may be missing. */
+  readonly isPartial?: true;
 }
 
 /** The last reading of a machine's hardware. Kept in the bucket `seen`. */

@@ -128,6 +128,7 @@ export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { awaitsConfirmation, confirmMs, nextFaults, partFaultsRecord, partKey, type TrackedFault } from "./part-faults.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";

@@ -52,6 +52,8 @@ function problemsOf({ hands, id, kind, machines, question, severity }: Item): Pr
     return machines.map((machine) => {
       const follows = [many];
       if (traitsOf(kind).followsDecline) follows.push(leftAlone(machine));
+      // A failed fan alerts someone who knows of a failed supply, but not someone who has read the BMC's event.
+      if (kind === "hardware") return { name: `${id} ${machine}`, isUrgent, follows: [many, `bmc-critical ${machine}`] };
       const name = `${prefix}${kind} ${machine}`;
       // This entry lasts as long as a recovery does, so it also stands for a repair that has failed meanwhile.
       if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };

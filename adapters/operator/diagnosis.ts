@@ -8,6 +8,7 @@ export const diagnosisCodes = [
   "part-failed",
   "off",
   "maintenance-mode",
+  "clock-wrong",
   "configuration-failed",
   "restarting",
   "shutdown-stuck",

@@ -26,3 +26,4 @@ export interface Probed {
   /** What was seen: `"TLS, CN=…"`, `"ECONNREFUSED"`, `"no answer in 3s"`. */
   readonly seen: string;
 }
+export { type WrongDate, wrongDateRemedy, wrongDateText } from "./wrong-date.ts";

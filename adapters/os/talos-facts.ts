@@ -1,3 +1,5 @@
+import type { WrongDate } from "./wrong-date.ts";
+
 /**
  * `ours`: the certificate is signed by our cluster. `maintenance`: the machine waits for a configuration. `foreign`: a machine of another
  * cluster, or not Talos. `silent`: the TLS handshake failed.
@@ -5,6 +7,8 @@
 export interface TalosPresence {
   readonly is: "ours" | "maintenance" | "foreign" | "silent";
   readonly seen: string;
+  /** With `foreign`: only its dates keep the certificate from being trusted, so a clock is wrong. */
+  readonly wrongDate?: WrongDate;
 }
 
 export interface TalosVersion {

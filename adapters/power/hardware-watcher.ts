@@ -1,11 +1,15 @@
 import {
+  awaitsConfirmation,
+  type BucketCopy,
   bucketCopy,
   type Controller,
+  confirmMs,
   encodeToken,
   explain,
   type HardwareSeen,
   hardwareRecord,
   isDeviceFailure,
+  partFaultsRecord,
   powerRecord,
   type Round,
   type RuntimeContext,
@@ -15,6 +19,7 @@ import {
   withRest,
 } from "#events";
 import { withLowPriority } from "./governor.ts";
+import { recordFaults } from "./part-faults.ts";
 import type { Powers } from "./port.ts";
 
 const everyMs = 3_600_000;
@@ -43,6 +48,7 @@ interface Options {
 /**
  * Reads the health and firmware of every machine once an hour, one machine after the other, and keeps the readings in the store. The live
  * workers share the machines. All other requests to a BMC go first. A BMC that is silent, or whose machine a run holds, is left alone.
+ * A fault that begins or goes is confirmed by an extra reading.
  */
 export function hardwareController({ machines, power, runtime }: Options): Controller {
   const { clock, log, picture, store } = runtime;
@@ -52,6 +58,8 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
   const unable = new Set<string>();
   // A clock that was set back must not stop the readings.
   const isWithin = (at: string, ms: number) => Math.abs(clock.now() - Date.parse(at)) < ms;
+  const periodMs = (seen: BucketCopy<"seen">, machine: string): number =>
+    awaitsConfirmation(partFaultsRecord.in(seen, machine), clock.now()) ? confirmMs : everyMs;
 
   /** What the store knows, if the machine is due. */
   const finder = async () => {
@@ -63,7 +71,7 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
       // Parts are replaced and firmware is flashed while a machine is off, and the BMC learns of them during POST.
       const hasStarted = state === "on" && last !== undefined && since > last.at && !isWithin(since, postMs);
       // The power watcher makes the first contact with a BMC.
-      if (!bmc || silent || (last && isWithin(last.at, everyMs) && !hasStarted)) return undefined;
+      if (!bmc || silent || (last && isWithin(last.at, periodMs(seen, machine)) && !hasStarted)) return undefined;
       const hasJustFailed = clock.mono() - (failedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < retryMs;
       if (hasJustFailed || reading.has(machine) || claims.has(encodeToken(machine))) return undefined;
       return { from: bmc.from, last: last && isWithin(last.fullyAt, fullyEveryMs) ? last : undefined };
@@ -82,6 +90,7 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
     await track("reading", async () => {
       if (answer.status === "rejected") throw answer.reason;
       const found = answer.value;
+      await recordFaults(runtime, machine, found);
       if (!found) return void unable.add(machine);
       const at = new Date(clock.now()).toISOString();
       await hardwareRecord.change(store, machine, () => ({ ...found, at, fullyAt: last?.fullyAt ?? at, ...(from && { from }) }));
@@ -97,7 +106,7 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
       const { since = "" } = powerRecord.in(seen, machine) ?? {};
       const last = hardwareRecord.in(seen, machine);
       if (!last || since > last.at || failedAt.has(machine)) return 0;
-      soonest = Math.min(soonest, everyMs - Math.abs(clock.now() - Date.parse(last.at)));
+      soonest = Math.min(soonest, periodMs(seen, machine) - Math.abs(clock.now() - Date.parse(last.at)));
     }
     return soonest;
   };

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { explain, harmless, LightsoutError } from "#events";
+import { cut, explain, harmless, LightsoutError } from "#events";
 import type { Ups, UpsReading } from "./port.ts";
 
 /** A large UPS lists a few hundred variables. */
@@ -55,8 +55,10 @@ function readingOf(text: string): UpsReading {
   const [charge, runtime] = [number("battery.charge"), number("battery.runtime")];
   // Many devices report 0 for a load that they cannot measure.
   const watts = Math.round(number("ups.realpower") || ((number("ups.load") ?? 0) * (number("ups.realpower.nominal") ?? 0)) / 100);
+  const alarm = cut(harmless(values.get("ups.alarm") ?? ""), 200);
   return {
     status: (values.get("ups.status") ?? "").split(" ", 20).filter((word) => /^[A-Z]{1,20}$/.test(word)),
+    ...(alarm && { alarm }),
     ...(charge !== undefined && charge <= 100 && { charge }),
     ...(runtime !== undefined && { runtimeMs: runtime * 1000 }),
     ...(watts > 0 && { watts }),

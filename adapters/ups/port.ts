@@ -8,6 +8,8 @@ export interface Ups {
 export interface UpsReading {
   /** The status words of NUT, such as `OL` (mains), `OB` (battery), `LB` (low battery), `FSD` (forced shutdown) and `CAL` (self-test). */
   readonly status: readonly string[];
+  /** The text of its alarms, with the status `ALARM`. */
+  readonly alarm?: string;
   /** Percent. */
   readonly charge?: number;
   /** How long the battery lasts at the present load. */

@@ -1,7 +1,8 @@
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { SystemInformation, TalosMachines } from "#adapters/os/port.ts";
+import { wrongDateRemedy } from "#adapters/os/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { compareIdentity, withSerials } from "#events";
+import { compareIdentity, systemClock, withSerials } from "#events";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 import { machinesOf } from "../wire/machines.ts";
 import { addressesOf, openTalos } from "../wire/os.ts";
@@ -65,7 +66,9 @@ export async function checkTalos(
 ): Promise<readonly Finding[]> {
   const done = await tryWithin(withinMs, async (signal) => {
     const talos = all.of(machine.name);
-    const { is, seen } = await talos.presence(signal);
+    const { is, seen, wrongDate } = await talos.presence(signal);
+    if (wrongDate)
+      return [failure("Talos", `a clock is wrong: at ${new Date(systemClock.now()).toISOString()}, it presents ${seen}`, wrongDateRemedy)];
     if (is === "silent")
       return [
         warning(

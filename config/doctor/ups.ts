@@ -2,6 +2,7 @@ import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
 import type { Supply } from "#functions/fleet/supplies.ts";
 import { readingText } from "#functions/ups/rules/battery.ts";
+import { faultsOf } from "#functions/ups/rules/ups-faults.ts";
 import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/ups/rules/ups-status.ts";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 import { openSupplies } from "../wire/powers.ts";
@@ -36,9 +37,9 @@ function judgeStatus(name: string, reading: UpsReading): Finding {
 }
 
 function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Finding> {
-  const { charge, runtimeMs, status } = reading;
+  const { charge, runtimeMs } = reading;
   yield judgeStatus(name, reading);
-  if (status.includes("RB")) yield warning(name, "its battery is worn out", "Replace the battery");
+  for (const { remedy, why } of faultsOf(reading)) yield warning(name, why, remedy);
   if (charge === undefined) {
     yield off.some((stage) => stage.charge !== undefined)
       ? failure(name, "a stage uses charge, but the UPS does not report it", "Use the `after` key in that stage instead")

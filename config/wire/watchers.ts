@@ -34,6 +34,7 @@ import { crashesController } from "#functions/crashes/controller.ts";
 import { createRecentOutput } from "#functions/crashes/recent-output.ts";
 import type { Ports } from "#functions/define.ts";
 import { diagnosisController } from "#functions/diagnosis/controller.ts";
+import { findFaultyParts } from "#functions/diagnosis/faulty-parts.ts";
 import { findSick } from "#functions/diagnosis/problems.ts";
 import { driftController } from "#functions/drift/controller.ts";
 import { driftSource } from "#functions/drift/problems.ts";
@@ -64,6 +65,7 @@ import { stormsController } from "#functions/recovery/storms.ts";
 import { repairController } from "#functions/repair/controller.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
 import { functionProblems } from "#functions/supervision/problems.ts";
+import { findUpsFaults } from "#functions/ups/fault-problems.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { attestationsController } from "./attested.ts";
@@ -252,6 +254,7 @@ function derivedSources(config: Config, { ports, worker: { runtime } }: WatcherO
     "new-nodes": async () =>
       config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
     "bmc-events": findInBmcEvents(runtime, finderOf(ports.inventory)),
+    "faulty-parts": () => findFaultyParts(runtime, ports),
     "failed-taint": () => findFailedTaint(runtime, ports),
     "rejected-change": rejectedChanges(runtime),
     "gpus-aside": () => findSetAside(ports),
@@ -266,6 +269,7 @@ function polledSources(config: Config, options: WatcherOptions): Record<string, 
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
+    "ups-faults": () => findUpsFaults(runtime, ports.supplies),
     workers: () => differentMachines(runtime.store),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),

@@ -73,6 +73,7 @@ const kinds = {
       "old-etcd",
       "drift",
       "baseline",
+      "hardware",
       "check-failed",
       "gpu-fault",
       "gpu-aside",
@@ -95,7 +96,9 @@ const kinds = {
   "bmc-warning": {},
   "bmc-subscriptions": {},
   "console-unrecorded": {},
+  hardware: {},
   ups: {},
+  "ups-fault": {},
   "battery-off": {},
   "battery-back": {},
 

@@ -8,6 +8,7 @@ export const diagnosisMeanings: Readonly<Record<DiagnosisCode, string>> = {
   "part-failed": "The BMC reports a failed power supply, fan or memory, and the machine is down or keeps restarting",
   off: "The machine is off, and nobody requested that",
   "maintenance-mode": "Talos has no configuration",
+  "clock-wrong": "The kubelet is not reporting, and Talos has a certificate of the cluster's CA that has expired or is not valid yet",
   "configuration-failed": "The machine configuration stops a boot task, a volume, the kubelet, etcd or an extension",
   restarting: "Three restarts in 6 hours that no run caused",
   "shutdown-stuck": "Talos or the kubelet is still shutting down. This is normal for the first 5 minutes",

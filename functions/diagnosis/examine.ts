@@ -39,13 +39,14 @@ export async function examineOs(
   const [presence, signs] = await Promise.all([tried(() => talos?.presence(signal)), tried(() => ports.os.signsOfLife(name, signal))]);
   const isOurs = talos !== undefined && presence?.is === "ours";
   const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
-  const isElsewhere = presence !== undefined && (!isOurs || isOther);
+  const isElsewhere = presence !== undefined && !presence.wrongDate && (!isOurs || isOther);
   // A machine that serves is asked only once, so a busy API must not hide its move.
   const nodeOf = async () => (await tried(() => ports.cluster.node(name, signal))) ?? known;
   const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await nodeOf()) : undefined;
   const os: OsReading = {
     at: now,
     ...(presence && { talos: isOther ? "foreign" : presence.is }),
+    ...(presence?.wrongDate && { wrongDate: presence.wrongDate }),
     ...said,
     ...(signs?.length && !isOther && { answering: signs.filter(({ answered }) => answered).map(({ service }) => service) }),
     // Where Talos should answer, its silence counts for more.

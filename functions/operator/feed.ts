@@ -32,6 +32,8 @@ const visibleFields: ReadonlyMap<string, readonly string[]> = new Map<BuiltinTyp
   ["run-resume-requested", ["run", "step", "word"]],
   ["function-paused", ["function"]],
   ["function-resumed", ["function"]],
+  ["problem-accepted", ["problem", "machines", "reason"]],
+  ["acceptance-withdrawn", ["problem", "machines"]],
   ["off-attested", ["machine", "until"]],
   ["attestation-ended", ["machine"]],
 ]);

@@ -1,3 +1,4 @@
+import { wrongDateRemedy } from "#adapters/os/port.ts";
 import {
   type Controller,
   DeviceError,
@@ -75,11 +76,14 @@ const isRejection = (error: unknown): boolean =>
 async function checkTalos(ports: AccessPorts, host: string, signal: AbortSignal): Promise<Problem[]> {
   if (ports.talos.absent) return [];
   let why: string | undefined;
+  let dated: string | undefined;
   for (const machine of machinesToAsk(ports)) {
     try {
       const talos = ports.talos.of(machine);
+      const { is, seen, wrongDate } = await talos.presence(signal);
+      if (wrongDate) dated ??= `${machine} presents ${seen}`;
       // A machine in maintenance mode has no certificate of the cluster.
-      if ((await talos.presence(signal)).is === "maintenance") continue;
+      if (is === "maintenance" || wrongDate) continue;
       // Every role may read the version. The boot id would not do: os:operator may not read it before Talos 1.14.
       await talos.version(signal);
       return [];
@@ -88,16 +92,17 @@ async function checkTalos(ports: AccessPorts, host: string, signal: AbortSignal)
       else ignoreDeviceFailure(error);
     }
   }
-  if (why === undefined) return [];
+  const seen = why ?? dated;
+  if (seen === undefined) return [];
   return [
     {
       kind: "talosconfig",
       subject: host,
       severity: "normal",
-      what: `Lightsout on ${host} cannot log in to Talos with its talosconfig, so it cannot diagnose, repair or upgrade machines`,
-      why,
+      what: `Lightsout on ${host} cannot log in to Talos ${why ? "with its talosconfig" : "because a clock is wrong"}, so it cannot diagnose, repair or upgrade machines`,
+      why: seen,
       machines: [],
-      hands: "Replace the file set in talos.talosconfig with a valid talosconfig for this cluster",
+      hands: why ? "Replace the file set in talos.talosconfig with a valid talosconfig for this cluster" : wrongDateRemedy,
       commands: [lightsout("doctor")],
     },
   ];

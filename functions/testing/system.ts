@@ -1,4 +1,4 @@
-import type { InstallerRun, SequenceEnd, SystemInformation } from "#adapters/os/port.ts";
+import type { InstallerRun, SequenceEnd, SystemInformation, WrongDate } from "#adapters/os/port.ts";
 import { factoryInstallerIn, isStockInstaller, present, publicFactory, repositoryOf } from "#events";
 
 /** One of the two systems on a disk. */
@@ -92,6 +92,8 @@ export interface TalosFaults {
   silent: boolean;
   /** It presents a certificate of another cluster. */
   foreign: boolean;
+  /** Its certificate is of this cluster, but has these dates. */
+  wrongDate?: WrongDate;
   /** Acts are carried out, but their responses are lost. */
   losesAnswers: boolean;
   /** This many acts never reach the machine. */

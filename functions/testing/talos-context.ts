@@ -72,6 +72,7 @@ export function createTalosContext(
   const reach = (operation: string, from: "running" | "maintenance") => {
     const found = answers();
     if (found === undefined || faults.silent) throw fail(operation, "LO_TALOS_UNREACHABLE", "none", "no answer in 5s");
+    if (faults.wrongDate) throw fail(operation, "LO_TALOS_CERTIFICATE", "none", "its certificate has a wrong date");
     if (faults.foreign) throw fail(operation, "LO_TALOS_CERTIFICATE", "none", "its certificate is of another cluster");
     if (found !== from)
       throw fail(operation, "LO_TALOS_CERTIFICATE", "none", from === "running" ? "it is in maintenance" : "it has a configuration");

@@ -1,4 +1,5 @@
 import type { Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
+import { wrongDateText } from "#adapters/os/port.ts";
 import { present, publicFactory } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { lineOf } from "./configs.ts";
@@ -42,6 +43,7 @@ export function createFakeTalos(context: TalosContext): Talos {
     async presence() {
       const answers = faults.silent ? undefined : context.answers();
       if (answers === undefined) return { is: "silent", seen: "no answer in 5s" };
+      if (faults.wrongDate) return { is: "foreign", seen: wrongDateText(faults.wrongDate), wrongDate: faults.wrongDate };
       if (faults.foreign) return { is: "foreign", seen: "TLS, issued by another cluster" };
       return answers === "running"
         ? { is: "ours", seen: `TLS, CN=${name}` }

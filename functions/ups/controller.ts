@@ -14,6 +14,7 @@ import type { Ports } from "../define.ts";
 import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
 import { problemsOfStuck, problemsOfUps } from "./problems.ts";
 import { nextSeen, type UpsSeen } from "./rules/battery.ts";
+import { nextUpsFaults } from "./rules/ups-faults.ts";
 import { supplyOf } from "./rules/ups-status.ts";
 import { createReturn, createShutdown } from "./sequences.ts";
 
@@ -104,7 +105,8 @@ function createReader(
     if (on !== "unknown") last = { on, since: same.since, at };
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
     const stored = await records.change(upsKey(name), (before = unread) => {
-      const next = nextSeen(before, reading, supply, time);
+      const faults = nextUpsFaults(before.faults ?? [], reading, time.now);
+      const next = { ...nextSeen(before, reading, supply, time), ...(faults.length > 0 && { faults }) };
       return isSameJson(withoutNumbers(before), withoutNumbers(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs
         ? undefined
         : next;

@@ -11,7 +11,7 @@ export interface TalosKeys {
 export interface TalosAuthority {
   readonly ca: string;
   /** For a machine that is reached at `address`, by default 127.0.0.1. */
-  server(name: string, address?: string): TalosKeys;
+  server(name: string, address?: string, days?: Days): TalosKeys;
   /** @param days validity, from days before now to days after it; default a year */
   client(roles: readonly string[], options?: { days?: Days }): TalosKeys;
   /** A talosconfig as `talosctl` writes it, the key under Talos's own label. */
@@ -39,7 +39,7 @@ export function createTalosAuthority(): TalosAuthority {
   const client: TalosAuthority["client"] = (roles, { days = [-1, 365] as Days } = {}) => issue(roles.map(organization), days, "client");
   return {
     ca,
-    server: (name, address) => issue([commonName(name)], [-1, 365], "server", address),
+    server: (name, address, days = [-1, 365]) => issue([commonName(name)], days, "server", address),
     client,
     talosconfig(roles, options) {
       const { cert, key } = client(roles, options);

@@ -41,6 +41,9 @@ describe.skipIf(files.length === 0)("recordings of real BMCs", () => {
     const first = await power.hardware();
     const parts = partsIn(bmc);
     expect(first.firmware.bmc).toBeDefined();
+    // It would keep a fault from ending.
+    expect(first.isPartial).toBeUndefined();
+console.log("REC",file,first.system,JSON.stringify(first.faults));
     expect(await power.hardware(first)).toEqual(first);
     for (const [, part] of parts) part.Status = critical;
     const { parts: health } = await power.hardware();

@@ -23,10 +23,11 @@ export interface Shown {
 
 /** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
 export function askedAbout(machine: string, { attention, begunAt, runs }: Shown, since: number): string | undefined {
-  // The entry of a lost control plane says that its recovery has begun, and asks for nothing. Those of readiness do not say that it is down.
+  // The entry of a lost control plane says that its recovery has begun, and asks for nothing. Those of readiness and of parts do
+  // not say that it is down.
   const about = attention.filter(
     ({ id, machines, severity }) =>
-      severity !== "news" && !/^(control-plane\/|unprotected\/|quorum$)/.test(id) && machines.includes(machine),
+      severity !== "news" && !/^(control-plane\/|hardware\/|unprotected\/|quorum$)/.test(id) && machines.includes(machine),
   );
   // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it, or
   // if its run had taken the machine out of service already.
@@ -60,7 +61,7 @@ export function createListJudge(): (shown: Shown, site: Site) => string | undefi
 const waitsForPeople = ({ status }: RunSummary) => status === "asking" || status === "parked";
 
 function missing({ attention, ledger, runs }: Shown, { observed, world }: Site): string[] {
-  const named = new Set(attention.flatMap(({ machines }) => machines));
+  const named = new Set(attention.flatMap(({ kind, machines }) => (kind === "hardware" ? [] : machines)));
   const asking = runs.filter((run) => waitsForPeople(run) && !attention.some((entry) => entry.run === run.run));
   const left = [...ledger.values()].filter(({ machine, quarantine }) => quarantine && !named.has(machine));
   const off = world.machines().filter(({ bmc, facts, name, power }) => {

@@ -1,7 +1,8 @@
-import { createHash } from "node:crypto";
+import { createHash, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { connect, type SecureContextOptions, type TLSSocket } from "node:tls";
 import type { Clock } from "#events";
+import type { WrongDate } from "../wrong-date.ts";
 
 /** Address of a machine's Talos API. */
 export interface TalosAddress {
@@ -38,6 +39,8 @@ export interface Handshake {
   readonly name: string | undefined;
   /** base64 of the SHA-256 of the public key, the format of talosctl's `--cert-fingerprint`. */
   readonly fingerprint: string | undefined;
+  /** Set if only its dates keep the certificate from being trusted. */
+  readonly wrongDate: WrongDate | undefined;
 }
 
 /**
@@ -84,10 +87,17 @@ export async function tlsHandshake(
     looked = true;
     return certificate;
   };
+  const why = String(socket.authorizationError ?? "");
   return {
     socket,
     trusted: socket.authorized,
-    why: String(socket.authorizationError ?? ""),
+    why,
+    get wrongDate() {
+      const is = dateErrors.get(why);
+      const shown = is && peer();
+      if (!shown || !isIssuedFor(shown, name ?? host, tls.ca)) return undefined;
+      return { is, from: shown.validFromDate.toISOString(), until: shown.validToDate.toISOString() };
+    },
     get name() {
       const commonName = peer()
         ?.subject?.split("\n")
@@ -99,4 +109,16 @@ export async function tlsHandshake(
       return key && createHash("sha256").update(key).digest("base64");
     },
   };
+}
+
+const dateErrors: ReadonlyMap<string, WrongDate["is"]> = new Map([
+  ["CERT_HAS_EXPIRED", "expired"],
+  ["CERT_NOT_YET_VALID", "not-yet-valid"],
+]);
+
+/** OpenSSL reports only its last error, so a wrong date can hide another CA or address. The CAs of all clusters have the same name. */
+function isIssuedFor(certificate: X509Certificate, host: string, ca: SecureContextOptions["ca"]): boolean {
+  const authorities = String(ca ?? "").match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  const matched = isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host);
+  return matched !== undefined && authorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey));
 }

@@ -1,12 +1,14 @@
 import type { SecureContextOptions } from "node:tls";
 import type { Clock } from "#events";
 import type { TalosPresence } from "../port.ts";
+import { wrongDateRemedy, wrongDateText } from "../wrong-date.ts";
 import { type Handshake, maintenanceName, PeerError, type TalosAddress, tlsHandshake } from "./handshake.ts";
 
 /** Identifies the peer by its certificate. */
-function judgePeer(handshake: Pick<Handshake, "trusted" | "why" | "name">): TalosPresence {
+function judgePeer(handshake: Pick<Handshake, "trusted" | "why" | "name" | "wrongDate">): TalosPresence {
   if (handshake.trusted) return { is: "ours", seen: "a certificate signed by the cluster's CA" };
-  const { name, why } = handshake;
+  const { name, why, wrongDate } = handshake;
+  if (wrongDate) return { is: "foreign", seen: wrongDateText(wrongDate), wrongDate };
   const seen = name === undefined ? "a certificate without a name" : `a certificate for ${name}`;
   if (name === maintenanceName) return { is: "maintenance", seen };
   return { is: "foreign", seen: `${seen}, which Lightsout does not trust (${why || "no certificate"})` };
@@ -14,7 +16,8 @@ function judgePeer(handshake: Pick<Handshake, "trusted" | "why" | "name">): Talo
 
 /** Throws unless the peer is a machine of our cluster. */
 export function verifyOurs(handshake: Handshake): void {
-  const { is, seen } = judgePeer(handshake);
+  const { is, seen, wrongDate } = judgePeer(handshake);
+  if (wrongDate) throw new PeerError(`it presented ${seen}`, wrongDateRemedy);
   if (is === "maintenance")
     throw new PeerError(
       "the machine is in maintenance mode: it has no configuration",

@@ -51,7 +51,8 @@ export function createHealth(session: Session): (last?: Hardware, signal?: Abort
       faults.push(...faultsOf(kind, found.parts));
     }
     remembered = { power, places };
-    return { firmware: await readFirmware(read, service, system), parts, system: whole, faults };
+    const partial = read.isIncomplete() && ({ isPartial: true } as const);
+    return { firmware: await readFirmware(read, service, system), parts, system: whole, faults, ...partial };
   };
 }
 

@@ -14,6 +14,8 @@ export interface Resources {
   members(collection: string | undefined): Promise<readonly string[]>;
   /** The members of a collection, from all its pages. An empty object stands for each member or page that cannot be read. */
   all(collection: string | undefined): Promise<readonly Fields[]>;
+  /** Whether a resource could not be read for a reason that may pass. */
+  isIncomplete(): boolean;
 }
 
 /** Whether a member of a collection is only a link to its resource. */
@@ -51,6 +53,7 @@ export function createResources(client: Client, expand: string, signal?: AbortSi
   return {
     one,
     members: read.members,
+    isIncomplete: read.isIncomplete,
     async all(collection) {
       if (collection === undefined) return [];
       const expanded = expand === "" || collection.includes("?") ? undefined : await listed(`${collection}?${expand}`);

@@ -9,6 +9,7 @@ import {
   type Place,
   type Problem,
   type ProblemSource,
+  partFaultsRecord,
   type RuntimeContext,
 } from "#events";
 
@@ -40,7 +41,9 @@ export const findInBmcEvents =
     const ofSeverity = (severity: BmcAlert["severity"]): Problem[] => {
       const counts = (alert: BmcAlert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
       const found = subscribed.flatMap(({ machine }) => {
-        const alerts = alertsRecord.in(seen, machine)?.alerts.filter(counts) ?? [];
+        // The problem of a lasting fault quotes the events that announced it.
+        const quoted = partFaultsRecord.in(seen, machine)?.faults.flatMap((fault) => fault.alerts ?? []);
+        const alerts = alertsRecord.in(seen, machine)?.alerts.filter((alert) => counts(alert) && !quoted?.includes(alert.message)) ?? [];
         return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
       });
       return groupByPlace(`bmc-${severity}` as const, "pdu:", found, placeOf).map(({ first, kind, subject, machines }) => ({

@@ -18,7 +18,8 @@ export const instanceHelp = {
     ],
   },
   "function-fault": {
-    meaning: "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    meaning:
+      "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
     causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
     steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
   },
@@ -103,7 +104,7 @@ export const instanceHelp = {
   },
   talosconfig: {
     meaning: "Lightsout cannot log in to Talos, so it cannot diagnose, repair or upgrade machines.",
-    causes: "The talosconfig expired or belongs to another cluster, or the certificate authority was rotated.",
+    causes: "The talosconfig expired or belongs to another cluster, the certificate authority was rotated, or a clock is wrong.",
     steps: [
       step("Create a talosconfig, using one that still works", "talosctl -n <address> config new <file> --roles os:admin"),
       step("Replace the file set in talos.talosconfig, then test it", "lightsout doctor"),

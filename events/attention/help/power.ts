@@ -75,6 +75,24 @@ export const powerHelp = {
       step("If you do not need the recording, set recordConsole: false for the machine"),
     ],
   },
+  hardware: {
+    meaning: "The BMC has reported a failed or degraded power supply, fan, memory module or drive for at least 15 minutes.",
+    causes: "A broken or worn part, an unplugged power cord, or a dead power feed if many machines are affected.",
+    steps: [
+      step("Read the event log", "lightsout log <machine>"),
+      step("Blink the machine's locator light, and replace the part", "lightsout identify <machine>"),
+      step("If you can live with the fault, accept it", "lightsout accept <problem> <machine>"),
+    ],
+    notes: ["Nothing is restarted. Health is read hourly, so a repair can take over an hour to show. A silent BMC clears nothing."],
+  },
+  "ups-fault": {
+    meaning: "A UPS has reported a worn battery, bypass, overload or an alarm for 10 minutes.",
+    causes: "An old battery, too much load, a bypass switch left on after maintenance, or a fault in the UPS.",
+    steps: [
+      step("See what the UPS reports, and fix the cause", "lightsout doctor"),
+      step("If you can live with the fault, accept it", "lightsout accept <problem>"),
+    ],
+  },
   ups: {
     meaning: "A UPS is on battery, reports a forced shutdown, is draining unexpectedly, or cannot be read.",
     causes: "A utility power failure, an unreachable NUT server, or a UPS driver that reports a wrong status.",

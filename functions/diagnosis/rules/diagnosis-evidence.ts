@@ -1,6 +1,7 @@
 import type { NodeCondition } from "#adapters/cluster/port.ts";
 import type { Clue } from "#adapters/operator/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
+import { wrongDateText } from "#adapters/os/port.ts";
 import { cut, harmless, type PartFault } from "#events";
 import { bootErrorText, serviceText } from "../../rules/talos-health.ts";
 import { lackOfGpus, problemsOf, type Symptoms } from "./diagnosis-facts.ts";
@@ -49,13 +50,18 @@ export const ofUnmet = ({ name, reason }: { name: string; reason: string }, symp
 export const partText = ({ kind, name, serial }: PartFault): string =>
   [kind, name, serial && `(serial ${serial})`].filter(Boolean).join(" ");
 
+export const partFaultText = (fault: PartFault): string =>
+  `${partText(fault)} ${fault.health === "failed" ? "has failed" : "is degraded"}: ${fault.raw}`;
+
 export const ofPart = (fault: PartFault, symptoms: Symptoms): Clue =>
-  noted(
-    "bmc",
-    `${partText(fault)} ${fault.health === "failed" ? "has failed" : "is degraded"}: ${fault.raw}`,
-    symptoms,
-    symptoms.record?.trouble?.bmc?.at,
-  );
+  noted("bmc", partFaultText(fault), symptoms, symptoms.record?.trouble?.bmc?.at);
+
+/** Why the Talos at the machine's address is not trusted. */
+export function ofCertificate(symptoms: Symptoms): Clue[] {
+  const { talos, wrongDate } = symptoms.record?.os ?? {};
+  if (wrongDate) return [ofTalos(`Talos presents ${wrongDateText(wrongDate)}`, symptoms)];
+  return talos === "foreign" ? [ofTalos("a different machine, or Talos from a different cluster, responds at its address", symptoms)] : [];
+}
 
 export function ofGpus(symptoms: Symptoms): Clue[] {
   const lack = lackOfGpus(symptoms);
@@ -81,9 +87,7 @@ export function allEvidence(symptoms: Symptoms): Clue[] {
     name === "nodeReady" || (name === "services" && reason.split(", ").every(isListed));
   return [
     ...ofReadiness(symptoms),
-    ...(os?.talos === "foreign"
-      ? [ofTalos("a different machine, or Talos from a different cluster, responds at its address", symptoms)]
-      : []),
+    ...ofCertificate(symptoms),
     ...problemsOf(symptoms.node).map((condition) => ofCondition(condition, symptoms)),
     ...ofGpus(symptoms),
     ...(os?.services ?? []).map((service) => ofService(service, symptoms)),

@@ -23,6 +23,7 @@ export interface OsReading extends Partial<TalosHealth> {
   readonly at: number;
   /** Absent without a talosconfig or an address. */
   readonly talos?: TalosPresence["is"];
+  readonly wrongDate?: NonNullable<TalosPresence["wrongDate"]>;
   /** Kept until a complete reading no longer shows it. `isDeclared`: Lightsout renders the machine's configuration. */
   readonly misconfiguration?: Misconfiguration & { readonly isDeclared: boolean };
   /** Only if Talos is sick or misconfigured. */

@@ -1,9 +1,10 @@
 import type { Clue } from "#adapters/operator/port.ts";
+import { wrongDateRemedy } from "#adapters/os/port.ts";
 import { correctionAdvice, isStarted } from "../../rules/talos-health.ts";
-import { noted, ofBoot, ofService, ofTalos } from "./diagnosis-evidence.ts";
+import { noted, ofBoot, ofCertificate, ofService, ofTalos } from "./diagnosis-evidence.ts";
 import { type ConfigChange, isRetryingBoot, type Symptoms } from "./diagnosis-facts.ts";
 import { hands, type Rule, talosctl } from "./diagnosis-rule.ts";
-import { isReady, serviceOf } from "./diagnosis-signs.ts";
+import { isReady, reports, serviceOf } from "./diagnosis-signs.ts";
 
 // Causes that only Talos shows. `causes` has their order.
 
@@ -28,6 +29,17 @@ export const misconfigured: Rule = (symptoms) => {
     hands: correctionAdvice(machine.name, isDeclared),
   };
 };
+
+/** A kubelet that reports tells more than a certificate. */
+export const wrongClock: Rule = (symptoms) =>
+  symptoms.record?.os?.wrongDate &&
+  !reports(symptoms) && {
+    code: "clock-wrong",
+    summary: "the machine's clock or Lightsout's clock is wrong",
+    evidence: ofCertificate(symptoms),
+    remedy: hands,
+    hands: wrongDateRemedy,
+  };
 
 export const sickEtcd: Rule = (symptoms) => {
   const { etcdFault, lastChange } = symptoms.record?.os ?? {};

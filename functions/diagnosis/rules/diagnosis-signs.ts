@@ -17,8 +17,8 @@ export const isReady = ({ seen }: Symptoms): boolean => seen.node === "ready";
 /** Whether its kubelet is heard of, Ready or not. */
 export const reports = ({ seen }: Symptoms): boolean => seen.node === "ready" || seen.node === "not-ready";
 export const answers = ({ record }: Symptoms): boolean => {
-  const { answering, refuses, talos } = record?.os ?? {};
-  return talos === "ours" || (talos !== "foreign" && Boolean(answering?.length || refuses));
+  const { answering, refuses, talos, wrongDate } = record?.os ?? {};
+  return talos === "ours" || wrongDate !== undefined || (talos !== "foreign" && Boolean(answering?.length || refuses));
 };
 /** The conditions of a silent machine are out of date. */
 export const conditionOf = (symptoms: Symptoms, ...types: string[]) =>

@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { type Duration, humanDuration, type LedgerEntry, milliseconds } from "#events";
 import { type Discharge, nextDischarge } from "./ups-discharge.ts";
+import type { TrackedUpsFault } from "./ups-faults.ts";
 import { announcesShutdown, supplyOf } from "./ups-status.ts";
 
 /** What the configuration says about one UPS. Charges are shares between 0 and 1. */
@@ -29,6 +30,8 @@ export interface UpsSeen {
   readonly steady?: true;
   /** Set while it reports mains and a discharge at once. */
   readonly discharge?: Discharge;
+  /** What it reports about itself. Kept while it cannot be read. */
+  readonly faults?: readonly TrackedUpsFault[];
   /** Set from the first reading on battery until mains is back; if a stage was reached, until mains is steady. */
   readonly outage?: {
     /** For how long it was seen on battery since it last had mains. */

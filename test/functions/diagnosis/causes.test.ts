@@ -115,6 +115,18 @@ test("an expired talosconfig is named where it hides the cause", async () => {
   expect(await site.diagnosis("w")).toMatchObject({ code: "talosconfig-expired", next: byHand("--with-secrets") });
 });
 
+test("a certificate of our CA with a wrong date is a clock problem, and the machine is not cut", async () => {
+  const site = await startSite({ machines, recovers: true });
+  site.box("w").sickness.begin("waits-for-time");
+  site.box("w").system.faults.wrongDate = { is: "expired", from: "1970-01-01T00:00:00.000Z", until: "1971-01-01T00:00:00.000Z" };
+  await site.pass(20);
+  const { code, evidence, next } = await site.diagnosis("w");
+  expect({ code, next }).toEqual({ code: "clock-wrong", next: byHand("NTP") });
+  expect(JSON.stringify(evidence)).not.toContain("different cluster");
+  expect(await site.entries()).toMatchObject([{ what: expect.stringContaining("clock"), why: expect.stringContaining("1970-01-01") }]);
+  expect(site.box("w").power()).toBe("on");
+});
+
 test("without Talos, a dead kubelet is told from a silent machine", async () => {
   const site = await startSite({ machines });
   Object.assign(site.ports.talos, { absent: true });

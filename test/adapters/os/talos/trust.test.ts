@@ -2,6 +2,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createTalos } from "#adapters/os/talos/mod.ts";
+import { checkTalos } from "#config/doctor/talos.ts";
 import { explain } from "#events";
 import { createTalosAuthority } from "#test/lab/talos-cert.ts";
 import { authority, createRig, type RigOptions, rejection, until, verdict } from "./rig.ts";
@@ -137,6 +138,30 @@ describe("the machine's certificate", () => {
     expect(await rejection(machine.version())).toMatchObject({ code: "LO_TALOS_CERTIFICATE", effect: "none" });
     expect(await verdict(machine.reboot(permit("os-reboot"), "default"))).toBe("LO_TALOS_CERTIFICATE, none");
     expect(box.calls).toEqual([]);
+  });
+
+  const dated = (signer, days, address?) => createRig({ signedBy: { ...signer, server: (name) => signer.server(name, address, days) } });
+
+  test.for([
+    ["expired", [-20_000, -19_635]],
+    ["not-yet-valid", [30, 395]],
+  ])("of our CA that is %s is a clock problem, and nothing is sent", async ([is, days]) => {
+    const { box, machine, permit, talos } = await dated(authority, days);
+    const { wrongDate, ...presence } = await machine.presence();
+    expect([presence.is, wrongDate.is]).toEqual(["foreign", is]);
+    expect(explain(await rejection(machine.reboot(permit("os-reboot"), "default")))).toMatch(/cluster's CA.*NTP/s);
+    expect(await checkTalos({ name: "m1" }, talos, 30_000, Promise.resolve([]))).toMatchObject([
+      { result: "failure", seen: expect.stringMatching(`clock is wrong.*${wrongDate.from} to ${wrongDate.until}`), todo: expect.stringContaining("NTP") },
+    ]);
+    expect(box.calls).toEqual([]);
+  });
+
+  test.for([
+    ["CA", other, undefined],
+    ["address", authority, "10.0.0.9"],
+  ])("with a wrong date and another %s is no clock problem", async ([, signer, address]) => {
+    const { machine } = await dated(signer, [-30, -1], address);
+    expect(await machine.presence()).toEqual({ is: "foreign", seen: expect.stringContaining("does not trust") });
   });
 
   test("for another address is not accepted", async () => {
