@@ -1,7 +1,8 @@
 // Keeps what has gone wrong with each of the site's files, and disables a function that keeps ending its process.
 import { basename } from "node:path";
-import { type Clock, type EventStore, explain, isSameJson, present, type RuntimeLog, readPause, setPause } from "#events";
+import { explain, isSameJson, present, readPause, setPause } from "#events";
 import { type FileFault, faultsRecord, isResumed } from "#functions/supervision/records.ts";
+import type { SiteCodeSurroundings } from "./surroundings.ts";
 
 /** What is known of a file when something goes wrong with it. */
 export type FileFacts = Pick<FileFault, "digest" | "function" | "isReplacement">;
@@ -27,7 +28,7 @@ const deathsCountMs = 7 * 86_400_000;
 
 /** @param factsOf `undefined` for a file that no longer exists */
 export async function openFaults(
-  { clock, log, store }: { readonly store: EventStore; readonly clock: Clock; readonly log: Pick<RuntimeLog, "note"> },
+  { clock, log, mask, store }: SiteCodeSurroundings,
   factsOf: (name: string) => FileFacts | undefined,
 ): Promise<Faults> {
   const stored = Object.entries((await faultsRecord.get(store)) ?? {});
@@ -66,7 +67,8 @@ export async function openFaults(
 
   const of = (file: string): FileFault | undefined => faults.get(basename(file));
 
-  function set(file: string, change: (Pick<FileFault, "is" | "reason"> & Partial<FileFault>) | undefined): void {
+  function set(file: string, given: (Pick<FileFault, "is" | "reason"> & Partial<FileFault>) | undefined): void {
+    const change = given && { ...given, reason: mask(given.reason) };
     const name = basename(file);
     const [facts = { digest: "" }, since] = [factsOf(name), new Date(clock.now()).toISOString()];
     if (change) faults.set(name, { ...facts, since, ...present({ deaths: of(file)?.deaths }), ...change });
@@ -100,7 +102,7 @@ export async function openFaults(
       else set(file, { is: "disabled", reason: `it has ended its process ${deaths.length} times. The last time, ${reason}`, deaths });
     },
     noteNotLoaded(file, reason) {
-      if (of(file)?.is !== "disabled" && of(file)?.reason !== reason) set(file, { is: "not-loaded", reason });
+      if (of(file)?.is !== "disabled" && of(file)?.reason !== mask(reason)) set(file, { is: "not-loaded", reason });
     },
     noteLoaded(file) {
       if (of(file)?.is === "not-loaded") set(file, undefined);

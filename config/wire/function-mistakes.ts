@@ -40,7 +40,7 @@ const loadHints: readonly (readonly [RegExp, string])[] = [
   [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node.js only strips types: do not use enums, namespaces or parameter properties"],
   [
     /ERR_MODULE_NOT_FOUND/,
-    "Include the file extension in local imports (./shared/link.ts), and install other packages in the parent folder",
+    "Include the file extension in local imports (./shared/link.ts), and install other packages with npm install in the functions folder",
   ],
 ];
 

@@ -160,6 +160,7 @@ const kinds = {
   "function-disabled": {},
   "function-loop": {},
   "function-budget": {},
+  "function-refused": {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },

@@ -21,7 +21,13 @@ export function fileProblem(
   if (is === "error") {
     if (now - Date.parse(since) > errorMs) return undefined;
     const what = name === "" ? "The process of your functions had a fault" : `${subject} failed outside a run`;
-    return { ...shared, kind: "function-fault", severity: "normal", what, commands: [run ? lightsout("show", run) : lightsout("functions")] };
+    return {
+      ...shared,
+      kind: "function-fault",
+      severity: "normal",
+      what,
+      commands: [run ? lightsout("show", run) : lightsout("functions")],
+    };
   }
   const state = is === "disabled" ? "is disabled" : "cannot be loaded";
   return {

@@ -14,8 +14,17 @@ const calls = {
   errors: ["RefusedError", "TerminalError", "DeniedError"],
   testing: ["testRun", "crashEverywhere", "createFakeWorld", "createFakeTime"],
 };
-const options = ["FunctionOptions", "ScheduleOptions", "CommandOptions", "RestartOptions", "NotifyOptions", "RunOptions"];
-const commonPorts = ["inventory", "cluster", "power", "talos"];
+const options = [
+  "FunctionOptions",
+  "ScheduleOptions",
+  "CommandOptions",
+  "RestartOptions",
+  "PowerOffOptions",
+  "WakeOptions",
+  "NotifyOptions",
+  "RunOptions",
+];
+const commonPorts = ["inventory", "cluster", "power", "talos", "secrets"];
 
 /** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */
 export function functionApi(): Record<string, string> {

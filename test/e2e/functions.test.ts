@@ -64,6 +64,7 @@ const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
     { "a.ts": inventoryWalk, "broken.ts": inventoryWalk.replace('"inventory-walk"', '"other"') },
     /walk-requested is defined twice.*subfolder/,
   ],
+  [{ "broken.ts": inventoryWalk.replace("on: walkRequested", "on: z.nodeReddy") }, /^: on is undefined Check the event's name/],
   [{ "broken.ts": inventoryWalk.replace('"power"]', '"powr"]') }, /uses lists "powr", which is not a port Did you mean power/],
   [{ "broken.ts": inventoryWalk.replace('["inventory", "power"]', '"power"') }, /uses is "power", not a list/],
 ];
@@ -123,15 +124,16 @@ describe.concurrent("a user's functions in their own folder", () => {
     context.expect(await worker.call("GET", "/v1/runs?machine=gpu&limit=1")).toMatchObject({ runs: [{}], total: runs.length, more: true });
   });
 
-  test("are refused by name, and nothing starts, if one cannot be loaded", async (context) => {
-    const functions = folderOf(context, { "broken.ts": 'throw new Error("out of order");' });
+  test("keep running, and the broken file is named, if one cannot be loaded at the start", async (context) => {
+    const functions = folderOf(context, { "broken.ts": 'throw new Error("out of order");', "walk.ts": inventoryWalk });
     const site = await createSite(context, { change: (config) => Object.assign(config, { functions }) });
-    const refusal = await site.start().then(
-      () => "it started",
-      (error: Error) => error.message,
+    const worker = await site.start();
+    await worker.call("POST", "/v1/events", { type: "walk-requested", data: { machine: "gpu" } });
+    context.expect((await site.ended(worker, "inventory-walk")).summary.reason).toBe("ok");
+    const problem = await site.until("the problem", async () =>
+      (await worker.call("GET", "/v1/attention")).attention.find(({ kind }) => kind === "function-disabled"),
     );
-    context.expect(refusal).toContain(join(functions, "broken.ts"));
-    context.expect(refusal).toContain("LO_FUNCTION");
+    context.expect(problem.why).toContain(`${join(functions, "broken.ts")}:1: cannot be loaded: Error: out of order`);
   });
 
   test("are refused with file, line and advice for every other way in which a file can be wrong", async (context) => {
