@@ -43,7 +43,8 @@ describe.skipIf(files.length === 0)("recordings of real BMCs", () => {
     expect(first.firmware.bmc).toBeDefined();
     // It would keep a fault from ending.
     expect(first.isPartial).toBeUndefined();
-console.log("REC",file,first.system,JSON.stringify(first.faults));
+    // Two recordings have faulty drives, and their BMCs say so of the whole system too.
+    if (first.system === "ok") expect(first.faults).toEqual([]);
     expect(await power.hardware(first)).toEqual(first);
     for (const [, part] of parts) part.Status = critical;
     const { parts: health } = await power.hardware();

@@ -43,7 +43,9 @@ function healthOf(part: unknown): Part["health"] {
   // An iLO gives an empty bay the health Warning.
   if (state === "Absent") return "absent";
   if (isFaulty(told)) return told;
-  if (state === "Degraded" || lostInputOf(part) !== undefined || at(part, "FailurePredicted") === true) return "degraded";
+  // A GB300 predicts the failure of an empty slot, which has no health, model or serial.
+  const isFitted = told !== "unknown" || Boolean(text(part, "Model") || text(part, "SerialNumber"));
+  if (state === "Degraded" || lostInputOf(part) !== undefined || (isFitted && at(part, "FailurePredicted") === true)) return "degraded";
   if (numeric(part, "CapacityMiB") === 0) return "absent";
   // The health of a part that is out of use may be its last one, or a default.
   return state === "UnavailableOffline" || state === "Disabled" ? "unknown" : told;

@@ -12,7 +12,11 @@ import { inNoTime, operatorOf } from "../scaling/operator.ts";
 const confirmed = 85;
 const healthy = { ...unknownHardware, parts: { supply: "ok", fan: "ok", memory: "ok", drive: "ok" }, system: "ok" };
 const part = (kind, name, health = "failed") => ({ kind, name, health, raw: "Critical" });
-const faulty = (...faults) => ({ ...healthy, parts: { ...healthy.parts, ...Object.fromEntries(faults.map((one) => [one.kind, one.health])) }, faults });
+const faulty = (...faults) => ({
+  ...healthy,
+  parts: { ...healthy.parts, ...Object.fromEntries(faults.map((one) => [one.kind, one.health])) },
+  faults,
+});
 
 async function startSite() {
   const rig = await startRig({ machines: ["a", "b"] });
@@ -151,11 +155,16 @@ test("the command accepts, withdraws, refuses a typo, and is audited", async () 
 test("the events that announced a fault join its entry, and other events stay", async () => {
   const site = await startSite();
   const { store } = site.runtime;
-  const alerts = ["Power supply 2 failed.", "CPU 1 is too hot."].map((message) => ({ severity: "critical", message, at: site.clock.now() }));
+  const alerts = ["Power supply 2 failed.", "CPU 1 is too hot."].map((message) => ({
+    severity: "critical",
+    message,
+    at: site.clock.now(),
+  }));
   await subscribedRecord.change(store, "a", () => ({ machine: "a" }));
   await alertsRecord.change(store, "a", () => ({ machine: "a", alerts }));
   site.readings.a = faulty(part("supply", "PSU2"));
-  const naming = async (words) => (await site.entries()).filter(({ what, why }) => `${what} ${why}`.includes(words)).map(({ kind }) => kind);
+  const naming = async (words) =>
+    (await site.entries()).filter(({ what, why }) => `${what} ${why}`.includes(words)).map(({ kind }) => kind);
   await site.pass(5);
   expect(await naming("supply")).toEqual(["bmc-critical"]);
   await site.pass(confirmed);

@@ -40,5 +40,8 @@ test("a fault outlasts a silent UPS and a self-test, and its acceptance does not
   await closet.say("problem-accepted", { problem: "ups-fault/eaton" });
   expect(await listed(closet)).toEqual([expect.stringMatching(/^accepted: .*worn out.*Replace battery!/)]);
   await closet.report("ALARM OL RB", 11, { alarm: "Fan failure!" });
-  expect(await listed(closet)).toEqual([expect.stringMatching(/^ups-fault: .*Fan failure!$/), expect.stringMatching(/^accepted: .*worn out$/)]);
+  expect(await listed(closet)).toEqual([
+    expect.stringMatching(/^ups-fault: .*Fan failure!$/),
+    expect.stringMatching(/^accepted: .*worn out$/),
+  ]);
 });

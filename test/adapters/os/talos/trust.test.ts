@@ -151,7 +151,11 @@ describe("the machine's certificate", () => {
     expect([presence.is, wrongDate.is]).toEqual(["foreign", is]);
     expect(explain(await rejection(machine.reboot(permit("os-reboot"), "default")))).toMatch(/cluster's CA.*NTP/s);
     expect(await checkTalos({ name: "m1" }, talos, 30_000, Promise.resolve([]))).toMatchObject([
-      { result: "failure", seen: expect.stringMatching(`clock is wrong.*${wrongDate.from} to ${wrongDate.until}`), todo: expect.stringContaining("NTP") },
+      {
+        result: "failure",
+        seen: expect.stringMatching(`clock is wrong.*${wrongDate.from} to ${wrongDate.until}`),
+        todo: expect.stringContaining("NTP"),
+      },
     ]);
     expect(box.calls).toEqual([]);
   });

@@ -42,6 +42,7 @@ test.each([
   ["a word that nobody knows", status("Fine"), "unknown"],
   ["offline with its last health", status("OK", "UnavailableOffline"), "unknown"],
   ["offline and critical", status("Critical", "UnavailableOffline"), "failed"],
+  ["a predicted failure of an empty slot", { Status: { State: "Enabled" }, Model: "", FailurePredicted: true }, "unknown"],
   ["a predicted failure", { ...status("OK"), FailurePredicted: true }, "degraded"],
   ["a status of another type", { Status: ["OK"] }, "unknown"],
 ])("beside a healthy part, %s", async (_, part, health) => {
