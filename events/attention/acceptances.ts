@@ -4,7 +4,7 @@ import { personText } from "../person-text.ts";
 import { createRecords } from "../records.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { type EventStore, encodeToken } from "../store.ts";
-import { type SingleRecord, singleRecord } from "../typed-records.ts";
+import { machineRecord } from "../typed-records.ts";
 import { lightsout } from "./command.ts";
 import { kindOfEntry } from "./entry.ts";
 import type { ProblemKind } from "./kinds.ts";
@@ -40,12 +40,12 @@ interface Request {
   readonly reason?: string | undefined;
 }
 
-const prefix = "accepted.";
 /** Stands for the machine of a fault that has none. */
 const noMachine = "";
 
-const recordOf = (kind: string): SingleRecord<readonly Acceptance[]> => singleRecord("seen", `${prefix}${encodeToken(kind)}`);
-export const isAcceptanceKey = (key: string): boolean => key.startsWith(prefix);
+/** One record for each kind of problem. */
+const acceptancesRecord = machineRecord<readonly Acceptance[]>("seen", "accepted.");
+export const isAcceptanceKey = acceptancesRecord.isKey;
 
 const faultId = (problem: string, key: string, machine = noMachine): string => JSON.stringify([problem, key, machine]);
 
@@ -73,7 +73,7 @@ export async function acceptFaults(store: EventStore, request: Request, about: P
   const found = await Promise.all([problem, problemId({ kind: "accepted", subject: problem })].map((id) => entries.get(encodeToken(id))));
   const shown = found.flatMap((entry) => entry?.value.faults ?? []);
   const isWanted = selection(request);
-  await recordOf(kindOfEntry({ id: problem })).change(store, (before = []) => {
+  await acceptancesRecord.change(store, kindOfEntry({ id: problem }), (before = []) => {
     const known = byFault(before);
     const added = narrowed(shown, ({ key }, machine) => isWanted(machine) && !known.has(faultId(problem, key, machine)));
     return added.length === 0
@@ -89,7 +89,7 @@ export async function withdrawAcceptance(store: EventStore, request: Request): P
 }
 
 async function keepOnly(store: EventStore, kind: string, keeps: (acceptance: Acceptance, machine: string) => boolean): Promise<void> {
-  await recordOf(kind).change(store, (before) => {
+  await acceptancesRecord.change(store, kind, (before) => {
     const kept = before && narrowed(before, keeps);
     return kept?.length === 0 ? null : kept;
   });
@@ -109,7 +109,7 @@ export async function acceptableProblems<Item extends Fault>(
   isShown: (fault: Item) => boolean = () => true,
 ): Promise<Problem[]> {
   const idOf = ({ key, machine, subject }: Fault): string => faultId(problemId({ kind, subject }), key, machine);
-  const acceptances = byFault((await recordOf(kind).inPicture(picture)) ?? []);
+  const acceptances = byFault((await acceptancesRecord.inPicture(picture, kind)) ?? []);
   const current = new Set(faults.map(idOf));
   if (acceptances.keys().some((id) => !current.has(id)))
     await keepOnly(store, kind, ({ key, problem }, machine) => current.has(faultId(problem, key, machine)));

@@ -22,6 +22,7 @@ test("the buckets and keys of the records are a stored format", () => {
   );
   expect(lines.toSorted()).toEqual([
     "seen/* talosRecord",
+    "seen/accepted.* acceptancesRecord",
     "seen/alerts.unusable unusableRecord",
     "seen/attention.delays delaysRecord",
     "seen/baseline.* baselineRecord",
@@ -47,6 +48,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/healthy.* healthyRecord",
     "seen/image.* offerRecord",
     "seen/outages.patterns patternsRecord",
+    "seen/part-faults.* partFaultsRecord",
     "seen/power-rounds.now roundsRecord (heartbeat)",
     "seen/power.* powerRecord",
     "seen/proposal.* proposalRecord",

@@ -1,7 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Declared, Target } from "#adapters/machineconfig/port.ts";
 import type { SystemInformation, TalosDisk, TalosMaintenance } from "#adapters/os/port.ts";
-import { wrongDateRemedy } from "#adapters/os/port.ts";
 import { compareIdentity, explain, type Json, RefusedError, shellWord } from "#events";
 import type { Ports } from "../../define.ts";
 import { isDisk } from "../../rules/disks.ts";
@@ -58,8 +57,7 @@ export async function planDisks(
     ...(disposable && { disposable }),
   };
   const talos = ports.talos.of(machine, at);
-  const { is, seen, wrongDate } = await talos.presence(signal);
-  if (wrongDate) throw refused(machine, `it presents ${seen}`, wrongDateRemedy);
+  const { is, seen } = await talos.presence(signal);
   if (is === "foreign")
     throw refused(machine, `the machine at its address is not in this cluster (${seen})`, "Check its address: it may be another cluster's");
   if (is === "silent") return { ...meant, wiped: nameOf(declared), unread: `its Talos does not answer (${seen})` };

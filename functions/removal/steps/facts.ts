@@ -1,4 +1,3 @@
-import { wrongDateRemedy } from "#adapters/os/port.ts";
 import type { RemovalEffect } from "#adapters/storage/port.ts";
 import { listed, RefusedError, shellWord } from "#events";
 import type { Ports } from "../../define.ts";
@@ -113,7 +112,6 @@ export async function readActivity(
   const presence = await answerOrReason(async () => ports.talos.of(machine).presence(signal));
   if (typeof presence === "string") return undefined;
   if (presence.is !== "foreign") return presence.is === "ours" ? "answering" : undefined;
-  if (presence.wrongDate) throw new RefusedError(`${machine} presents ${presence.seen}`, { hint: wrongDateRemedy });
   throw new RefusedError(`The machine at the address of ${machine} is not in this cluster (${presence.seen})`, {
     hint: "Check its address and the talosconfig",
   });

@@ -5,6 +5,15 @@ import { labels, minutes, startPeople, textOf } from "./site.ts";
 const yaml = "quiet: 22:00-07:00";
 const machines = ["worker-1"];
 
+test("a faulty part that its BMC has announced does not notify again", async () => {
+  const { pass, phones, raise } = await startPeople();
+  for (const id of ["bmc-critical/worker-1", "hardware/supply"]) {
+    await raise(id, { machines, severity: "normal" });
+    await pass(20);
+    expect(phones.of("sam")).toHaveLength(1);
+  }
+});
+
 describe("somebody is woken", () => {
   test("by a second power failure, although the first was answered and its message is still open", async () => {
     const { pass, phones, raise } = await startPeople({ yaml });
