@@ -112,7 +112,7 @@ export const instanceHelp = {
   },
   talosconfig: {
     meaning: "Lightsout cannot log in to Talos, so it cannot diagnose, repair or upgrade machines.",
-    causes: "The talosconfig expired or belongs to another cluster, or the certificate authority was rotated.",
+    causes: "The talosconfig expired or belongs to another cluster, the certificate authority was rotated, or a clock is wrong.",
     steps: [
       step("Create a talosconfig, using one that still works", "talosctl -n <address> config new <file> --roles os:admin"),
       step("Replace the file set in talos.talosconfig, then test it", "lightsout doctor"),
