@@ -84,28 +84,31 @@ export type DeviceErrorCode =
   | "LO_STORAGE"
   | "LO_GATE_CLOSED";
 
-/** A device or an API failed. An act may decide about a retry only by `effect`. */
+/** A device or an API failed. Only `effect` says whether it is safe to repeat an act. */
 export class DeviceError extends LightsoutError {
   override readonly name: string = "DeviceError";
   readonly effect: Effect;
   readonly target: string;
   readonly operation: string;
+  /** Set if the cause passes by itself: the shortest pause before the next request. `LO_BMC_BUSY` always has it. */
+  readonly retryAfterMs?: number | undefined;
   constructor(
     code: DeviceErrorCode,
     about: { target: string; operation: string; effect: Effect },
     message: string,
-    details: ErrorDetails = {},
+    details: ErrorDetails & { readonly isTemporary?: boolean; readonly retryAfterMs?: number | undefined } = {},
   ) {
     super(code, `${about.target}: ${about.operation}: ${message}`, details);
     this.effect = about.effect;
     this.target = about.target;
     this.operation = about.operation;
+    if (details.isTemporary || code === "LO_BMC_BUSY") this.retryAfterMs = details.retryAfterMs ?? 0;
   }
 }
 
 /** The cluster's API asks for a pause, and has done nothing. A run waits that out like an outage, and it counts as no attempt. */
 export class BusyError extends DeviceError {
-  readonly retryAfterMs: number;
+  override readonly retryAfterMs: number;
   constructor(about: { target: string; operation: string }, message: string, retryAfterMs: number) {
     const { operation, target } = about;
     super("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, message, { hint: "The API is busy: try again later" });
@@ -128,6 +131,15 @@ export class GateMissedError extends GateClosedError {}
 export function effectOf(error: unknown): Effect {
   if (error instanceof DeviceError) return error.effect;
   return error instanceof RefusedError ? "none" : "unknown";
+}
+
+/**
+ * The shortest pause after a temporary refusal that certainly had no effect; `undefined` for any other error. An act may have wrapped the
+ * refusal in a `RefusedError`, which ends the run if the refusal lasts.
+ */
+export function pauseAfterRefusal(error: unknown): number | undefined {
+  const refusal = error instanceof RefusedError ? error.cause : error;
+  return refusal instanceof DeviceError && refusal.effect === "none" ? refusal.retryAfterMs : undefined;
 }
 
 /** Whether a device or another system has failed, refused or timed out, as opposed to a failure of the store or a bug. */

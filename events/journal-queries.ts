@@ -44,6 +44,14 @@ export const outcomeOf = (entries: readonly Entry[], { attempt, step }: Pick<Int
     (entry): entry is Extract<Entry, { is: "outcome" }> => entry.is === "outcome" && entry.step === step && entry.attempt === attempt,
   );
 
+/** Whether an entry is an intent, except one that was too late to be sent or was refused for now. */
+export function isAttempt(entries: readonly Entry[], entry: Entry): entry is Intended {
+  if (entry.is !== "intent") return false;
+  // A person's decision is a second outcome of the same attempt.
+  const first = entries.find((one) => one.is === "outcome" && one.step === entry.step && one.attempt === entry.attempt);
+  return first?.is !== "outcome" || first.sent !== false;
+}
+
 /** The run's last act of a kind that happened or may have happened. An act with the outcome `not-done` does not count. */
 export const lastAct = (entries: readonly Entry[], isOfKind: (verb: ActVerb) => boolean): Intended | undefined =>
   entries.findLast(

@@ -181,7 +181,7 @@ export type Fact =
       /** Read it with `codeOfAct`, because older journals lack it. */
       readonly code?: ActCode;
       readonly position: number;
-      /** Set if this does not count as an attempt: nothing was sent for a reason outside the machine, or a person said so. */
+      /** Set if this does not count as an attempt: nothing was sent, the device has refused it for now, or a person said so. */
       readonly sent?: false;
     }
   | { readonly is: "judged"; readonly step: string; readonly verdicts: readonly Verdict[] }

@@ -37,6 +37,8 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC cannot be read: since when, and the current cause. */
   readonly silent?: PowerFailure & { readonly since: string };
+  /** Set from a false Off until the BMC has followed the machine through a power cycle, or has passed a drill. */
+  readonly disproved?: Disproof;
   /** Set while the BMC reports its power state, but not its identity. `bmc` is then an older reading. */
   readonly identityError?: string;
   /**
@@ -45,6 +47,21 @@ export interface PowerSeen {
    */
   readonly bmc?: { readonly at: string; readonly from?: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
+
+/** What is known about a BMC that has reported Off while its machine ran. */
+export interface Disproof {
+  /** The machine has outlived a fence, so the BMC may also pretend to cut the power. */
+  readonly isOutlived?: true;
+  /** Since when the BMC has read On again (ISO 8601), and in which boot. */
+  readonly readsOn?: { readonly at: string; readonly bootId: string };
+}
+
+/**
+ * Whether an Off of this BMC proves nothing. One that reads On again is believed when it follows a forced power-off, but not yet when it
+ * reports Off by itself.
+ */
+export const isDistrusted = (seen: PowerSeen | undefined, wasFoundOff = false): boolean =>
+  seen?.disproved !== undefined && (wasFoundOff || seen.disproved.isOutlived === true || !seen.disproved.readsOn);
 
 export const powerRecord = machineRecord<PowerSeen>("seen", "power.");
 export const powerKey = powerRecord.key;
@@ -67,6 +84,14 @@ export interface BmcAlert {
 export const alertsRecord = machineRecord<BmcAlerts>("seen", "bmc-alerts.");
 /** The key of the warnings and critical events that a machine's BMC has sent. */
 export const alertsKey = alertsRecord.key;
+
+/** Records that the BMC has reported Off while its machine ran. */
+export async function noteDisproved(store: Pick<EventStore, "kv">, machine: string, isOutlived = false): Promise<void> {
+  await powerRecord.change(store, machine, (seen = { machine }) => ({
+    ...seen,
+    disproved: isOutlived || seen.disproved?.isOutlived ? { isOutlived: true } : {},
+  }));
+}
 
 /** Records that a run has read the machine as off. Otherwise nobody would notice a start that comes before the watcher's next reading. */
 export async function noteSeenOff(store: Pick<EventStore, "kv">, machine: string, since: string): Promise<void> {

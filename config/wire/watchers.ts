@@ -58,6 +58,7 @@ import { lateLeasesController } from "#functions/recovery/late-leases.ts";
 import { lateReturnsController } from "#functions/recovery/late-returns.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 import { findInCluster } from "#functions/recovery/problems.ts";
+import { proofsController } from "#functions/recovery/proofs.ts";
 import { removedMachinesController } from "#functions/recovery/removed-machines.ts";
 import { signalBaselinesController } from "#functions/recovery/signal-baselines.ts";
 import { stormsController } from "#functions/recovery/storms.ts";
@@ -169,7 +170,8 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
           tickMs: intervalsMs && intervalsMs.nodes / 2,
         }),
     },
-    { controller: probes && signalBaselinesController(probes), isDerived: true },
+    { controller: probes && signalBaselinesController(probes) },
+    { controller: probes && proofsController(probes), isDerived: true },
     { controller: recovery && { ...recovery, problems: inCluster.find }, source: "cluster", isDerived: true },
     { controller: watchesCluster && lateReturnsController(runtime, runs, ports) },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },

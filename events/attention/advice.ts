@@ -16,7 +16,7 @@ import { builtinTypeOf } from "../shadowing.ts";
 import { type Command, isAction, lightsout, program, type Verb } from "./command.ts";
 import type { Advice, Problem } from "./problem.ts";
 import { afterRefusal } from "./refusals.ts";
-import type { Place, SiteRecords } from "./site.ts";
+import { isLeftOff, type Place, type SiteRecords } from "./site.ts";
 
 /** The command that ends a hold. */
 export const releaseHold = ({ name, scope }: Pick<Hold, "name" | "scope">): Command =>
@@ -42,6 +42,7 @@ export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, 
     return byHand(`Fix the cause of the failed check on ${machine}`, machine, lightsout("check", machine), release);
   if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
     return { commands: [release, lightsout(want === "off" ? "power off" : "power cycle", machine, "--hard"), why] };
+  if (isLeftOff(machine, site)) return { commands: [release, lightsout("power on", machine), why] };
   return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);
 }
 

@@ -1,5 +1,5 @@
 import type { Incident } from "../incidents.ts";
-import type { LedgerEntry } from "../ledger.ts";
+import { isAsleep, type LedgerEntry, standingCut } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
 import type { Restored } from "../restored.ts";
 import type { RunSummary } from "../runs.ts";
@@ -71,7 +71,8 @@ const isLost = (machine: string, { incidents }: SiteRecords): boolean => inciden
 /** Whether the machine is off according to its BMC. The last known state does not count if the BMC has not answered for `patienceMs`. */
 export function isOff(machine: string, site: SiteRecords): boolean {
   const { now, power } = site;
-  const { silent, state, unproven } = power.get(machine) ?? {};
+  const { disproved, silent, state, unproven } = power.get(machine) ?? {};
+  if (disproved && !disproved.readsOn && site.isReady(machine)) return false;
   // To a device that cannot prove off, a machine that hangs seems off too.
   if (unproven && isLost(machine, site)) return false;
   return state === "off" && (silent === undefined || now - Date.parse(silent.since) < patienceMs);
@@ -81,12 +82,22 @@ export function isOff(machine: string, site: SiteRecords): boolean {
 export const isDown = (machine: string, site: SiteRecords): boolean =>
   site.placeOf(machine) !== undefined && site.ledger.get(machine)?.want !== "off" && (isLost(machine, site) || isOff(machine, site));
 
+/** Whether a run has switched the machine off and ended, although the machine is meant to serve and nobody chose to leave it off. */
+export function isLeftOff(machine: string, { ledger }: SiteRecords): boolean {
+  const entry = ledger.get(machine);
+  const cut = entry && standingCut(entry);
+  return cut !== undefined && cut.ended !== "ok" && cut.ended !== "denied" && entry?.want !== "off" && !isAsleep(entry);
+}
+
+/** A machine that Lightsout has left off is never covered: an outage of its own making does not wait. */
+const isCovered = (machine: string, site: SiteRecords): boolean => site.covered?.has(machine) === true && !isLeftOff(machine, site);
+
 /** Whether the machine is down and no others do its work. That cannot wait for the morning. */
-export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(machine, site) && !site.covered?.has(machine);
+export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(machine, site) && !isCovered(machine, site);
 
 /** Not urgent if each machine is covered by others, or held: whoever set the hold is working on it and knows its state. */
 export const severityOfDown = (machines: readonly string[], site: SiteRecords): "normal" | "urgent" =>
-  machines.every((machine) => site.covered?.has(machine) || isHeld(machine, site)) ? "normal" : "urgent";
+  machines.every((machine) => isCovered(machine, site) || isHeld(machine, site)) ? "normal" : "urgent";
 
 function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
   const place = placeOf(machine);

@@ -1,5 +1,6 @@
 import { reviveRequested } from "../catalogue/power.ts";
 import { crashedStep } from "../interruptions.ts";
+import { isAsleep } from "../ledger.ts";
 import { listed } from "../listed.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
@@ -112,7 +113,7 @@ const nameOf = ({ function: name, key }: RunSummary) => `${name} of ${key}`;
 function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
   const { guard = "", reason, run } = root;
   const machines = machinesOf(runs, site);
-  const about = { ...cause, machines, severity: severityOf(machines, site) };
+  const about = { ...cause, machines, severity: severityOf(cause.kind === "question" ? [] : runs, machines, site) };
   const others = runs.filter((one) => one !== root).map(nameOf);
   const also = others.length === 0 ? {} : { why: `This blocks ${listed(others)}` };
   const show = lightsout("show", run);
@@ -123,6 +124,11 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
     case "parked": {
       if (root.step === crashedStep) return [{ ...about, ...also, ...afterCrashes(root, about.severity, site) }];
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => lightsout("resume", run, word));
+      if (staysOff(root, site)) {
+        const what = `${nameOf(root)} is paused, and ${root.key} is off: ${reason}`;
+        const hands = `Check ${root.key} and its BMC or outlets. If "${root.title ?? root.step}" had no effect, retry it with did-not-happen`;
+        return [{ ...about, ...also, run, severity: "urgent", what, hands, commands: [show, ...decisions] }];
+      }
       const what = `${nameOf(root)} is paused until you check the outcome: ${reason}`;
       const hands = `Check whether the step "${root.title ?? root.step}" took effect, then report the result with lightsout resume`;
       return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
@@ -161,10 +167,10 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
   }
 }
 
-/** A run that has powered its machine off cannot power it on again now. That is urgent, even before a reading shows it. */
+/** A run that was parked because it may cause crashes. */
 function afterCrashes(root: RunSummary, severity: Severity, site: SiteRecords): Omit<Problem, "kind" | "machines"> {
-  const { key, reason, run, switched } = root;
-  const isLeftOff = (switched?.to === "off" || (switched?.to !== "on" && isOff(key, site))) && site.ledger.get(key)?.want !== "off";
+  const { key, reason, run } = root;
+  const isLeftOff = staysOff(root, site);
   return {
     run,
     severity: isLeftOff ? "urgent" : severity,
@@ -202,7 +208,7 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
     const machines = machinesOf(runs, site);
     const why = runs.length === 0 ? {} : { why: `This blocks ${listed(runs.map(nameOf))}` };
     return [
-      { ...cause, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs },
+      { ...cause, machines, severity: severityOf(runs, machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs },
     ];
   };
   // Nobody knows of a freeze that Lightsout has set itself, and it stops every recovery.
@@ -230,5 +236,18 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
 const machinesOf = (runs: readonly RunSummary[], { placeOf }: SiteRecords): string[] =>
   [...new Set(runs.map(({ key }) => key))].filter((key) => placeOf(key) !== undefined).toSorted();
 
-const severityOf = (machines: readonly string[], site: SiteRecords): "urgent" | "normal" =>
-  machines.some((machine) => isMissed(machine, site)) ? "urgent" : "normal";
+/** @param stuck the runs that may be unable to power their machines on again */
+const severityOf = (stuck: readonly RunSummary[], machines: readonly string[], site: SiteRecords): "urgent" | "normal" =>
+  stuck.some((run) => hasSwitchedOff(run, site)) || machines.some((machine) => isMissed(machine, site)) ? "urgent" : "normal";
+
+/** Whether the run has switched off a machine that is meant to serve. That is known before a reading shows it. */
+function hasSwitchedOff({ key, switched }: RunSummary, { ledger }: SiteRecords): boolean {
+  const entry = ledger.get(key);
+  return switched?.to === "off" && entry?.want !== "off" && !isAsleep(entry);
+}
+
+/** Whether the machine of a parked run is off although it is meant to serve. It stays off until a person acts. */
+function staysOff(run: RunSummary, site: SiteRecords): boolean {
+  const entry = site.ledger.get(run.key);
+  return hasSwitchedOff(run, site) || (run.switched?.to !== "on" && isOff(run.key, site) && entry?.want !== "off" && !isAsleep(entry));
+}

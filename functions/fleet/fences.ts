@@ -1,13 +1,27 @@
-import { type EventStore, machineRecord, singleRecord } from "#events";
+import { type EventStore, isDistrusted, machineRecord, powerRecord, singleRecord } from "#events";
 
 /** What outlasts the run that has fenced a machine. */
 export interface Fences {
+  /** Notes the boot that counts as ended, before the taint is set. */
+  noteFenced?(machine: string, fence: Fence): Promise<void>;
+  /** Whether the machine's BMC has reported a false Off, so that its Off proves nothing now. */
+  distrusts?(machine: string, wasFoundOff: boolean): Promise<boolean>;
   /** Notes that Ceph may have blocklisted the machine just now. */
   noteBlocklisted(machine: string): Promise<void>;
   isBlocklisted(machine: string): Promise<boolean>;
   /** Records the site's latest failure to set the out-of-service taint. `undefined`: a taint has succeeded since. */
   setFailedTaint(failed: Omit<FailedTaint, "at"> | undefined): Promise<void>;
 }
+
+/** A fence, until its machine reports another boot id. */
+export interface Fence {
+  readonly run: string;
+  readonly bootId: string;
+  /** That boot has reported again, and the machine is not quarantined for it yet. */
+  readonly isOutlived?: true;
+}
+
+export const fenceRecord = machineRecord<Fence>("seen", "fenced.");
 
 /** A fence that could not free its machine's volumes. */
 export interface FailedTaint {
@@ -27,6 +41,10 @@ const blocklistRecord = machineRecord<{ readonly at: number }>("seen", "ceph-blo
 
 export function createFences(store: EventStore, now: () => number): Fences {
   return {
+    async noteFenced(machine, fence) {
+      await fenceRecord.change(store, machine, (known) => (known?.isOutlived ? undefined : fence));
+    },
+    distrusts: async (machine, wasFoundOff) => isDistrusted(await powerRecord.get(store, machine), wasFoundOff),
     async noteBlocklisted(machine) {
       await blocklistRecord.change(store, machine, () => ({ at: now() }));
     },

@@ -143,7 +143,7 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
     }));
   // Some BMCs report Off seconds before the power is gone. The taint detaches storage by force, so it must not come before that.
   await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
-  const reading = await step.read("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
+  const reading = await step.read("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal, !others), {
     attempts: outageAttempts,
     assumed: true,
   });

@@ -1,12 +1,15 @@
+import { noMains } from "#adapters/power/port.ts";
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason, nobodyToAsk } from "../probes/lost.ts";
+
+type Proving = Pick<Ports, "power" | "os"> & Partial<Pick<Ports, "restrictions">>;
 
 /**
  * Throws unless the machine reads Off and nothing on it answers. Only then may its storage or its etcd membership be taken from it. Call
  * this immediately before that, in the same step.
  */
-export async function mustBeOff(machine: string, ports: Pick<Ports, "power" | "os">, signal?: AbortSignal): Promise<void> {
+export async function mustBeOff(machine: string, ports: Proving, signal?: AbortSignal): Promise<void> {
   const doubt = await offUnlessUnproven(machine, ports, signal);
   if (doubt === undefined) return;
   throw new RefusedError(`${machine} ${doubt}`, {
@@ -15,11 +18,7 @@ export async function mustBeOff(machine: string, ports: Pick<Ports, "power" | "o
 }
 
 /** Like `mustBeOff`, but also throws if its kubelet renews the lease meanwhile, which does not change the Node's resourceVersion. */
-export async function mustBeOffAndUnreported(
-  machine: string,
-  ports: Pick<Ports, "power" | "os" | "cluster">,
-  signal: AbortSignal,
-): Promise<void> {
+export async function mustBeOffAndUnreported(machine: string, ports: Proving & Pick<Ports, "cluster">, signal: AbortSignal): Promise<void> {
   const lease = async (): Promise<string | undefined> => (await ports.cluster.node(machine, signal))?.leaseRenewed;
   const before = await lease();
   await mustBeOff(machine, ports, signal);
@@ -29,12 +28,19 @@ export async function mustBeOffAndUnreported(
   });
 }
 
-/** Like `mustBeOff`, but a machine that only seems off is no error. For such a machine it returns the doubt. */
+/**
+ * Like `mustBeOff`, but a machine that only seems off, or whose BMC is disproved, is no error. For such a machine it returns the doubt.
+ *
+ * @param wasFoundOff the run has not seen the BMC go from On to Off
+ */
 export async function offUnlessUnproven(
   machine: string,
-  ports: Pick<Ports, "power" | "os">,
+  ports: Proving,
   signal?: AbortSignal,
+  wasFoundOff = false,
 ): Promise<string | undefined> {
+  const { fences, removals } = ports.restrictions ?? {};
+  const isDistrusted = (await fences?.distrusts?.(machine, wasFoundOff)) && !(await removals?.isAttested(machine));
   // The probe of a silent machine takes seconds, in which somebody may switch it on. So the power is read last.
   const signs = await ports.os.signsOfLife(machine, signal);
   const { state, seems = state, raw } = await ports.power.of(machine).state(signal);
@@ -52,6 +58,7 @@ export async function offUnlessUnproven(
       },
     );
   }
+  if (isDistrusted && raw !== noMains) return "reads Off, but its BMC has reported Off before while the machine ran";
   return state === "off" ? undefined : `seems off, but this is not confirmed: its power is ${raw}`;
 }
 

@@ -111,7 +111,11 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
       : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
   },
   async perform(permit: Permit): Promise<string> {
-    const answer = await ports.cluster.taintOutOfService(machine, permit, () => mustBeOffAndUnreported(machine, ports, permit.signal));
+    const node = await ports.cluster.node(machine, permit.signal);
+    const answer = await ports.cluster.taintOutOfService(machine, permit, async () => {
+      await mustBeOffAndUnreported(machine, ports, permit.signal);
+      if (node?.bootID) await ports.restrictions.fences?.noteFenced?.(machine, { run: permit.run, bootId: node.bootID });
+    });
     // If this fails, the old report only stays until it expires.
     await ports.restrictions.fences?.setFailedTaint(undefined).catch(() => undefined);
     return answer;

@@ -13,20 +13,20 @@ const fenceMs = 15_000;
 const shorterPatience = "set a shorter grace period (patience), at the risk of forcing the machine off during a restart";
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
-export async function failoverOf({ machine, node }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
+export async function failoverOf({ machine, node, power }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
   const { bmc, cutRestarting, mains, name, offFor } = machine;
   const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
   if (ports.cluster.absent || !(bmcProves || mains)) return undefined;
   const record = (await ports.history.evidence?.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
-  const calibration = isUnreadable ? undefined : valid;
+  const calibration = isUnreadable || power?.disproved ? undefined : valid;
   const isLearned = await ports.inventory.learnPatience?.(name);
   const patienceMs = milliseconds(ports.inventory.patience(name));
   const waitMs = calibration ? Math.min(patienceMs, await cutAfterMs(name, calibration, ports)) : patienceMs;
   const after = (ms: number): number => Math.ceil((ms + milliseconds(offFor) + fenceMs) / 1000) * 1000;
   const hungMs = after(Math.max(unknownMs, waitMs));
-  const offMs = bmcProves && !record.isDisproved ? after(lateMs) : undefined;
+  const offMs = bmcProves && !record.isDisproved && !power?.disproved ? after(lateMs) : undefined;
   const times = [
     `about ${humanDuration(hungMs)} after a hang${calibration && cutRestarting ? " or a crash with a restart" : ""}`,
     ...(offMs === undefined ? [] : [`${humanDuration(offMs)} after its BMC reads Off`]),
@@ -34,6 +34,7 @@ export async function failoverOf({ machine, node }: MachineFacts, { ports, runti
   const shorten = [
     !bmcProves && shorterPatience,
     bmcProves && !valid && calibrationAdvice(name, record),
+    valid && power?.disproved && `its BMC has reported Off while it ran: lightsout drill ${name}`,
     isUnreadable && `its BMC no longer reports the boot signal (${valid.signal}): clear the BMC's log if it is full`,
     bmcProves &&
       !isLearned &&

@@ -1,5 +1,6 @@
-import { type EventStore, machineRecord } from "#events";
+import { type EventStore, machineRecord, noteDisproved, powerRecord } from "#events";
 import { readBoots, readFirmware } from "../fleet/boots.ts";
+import { fenceRecord } from "../fleet/fences.ts";
 import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
 
 /** What this instance has seen of a machine since its lease became late. */
@@ -25,9 +26,9 @@ export interface Evidence {
   readonly suspects: Map<string, Suspect>;
   of(machine: string): Promise<SignalRecord>;
   change(machine: string, next: (now: SignalRecord) => SignalRecord | undefined): Promise<void>;
-  /** Voids the calibration of a machine that has outlived a proof of off. */
+  /** Voids the calibration and distrusts the BMC of a machine that has outlived a proof of off. */
   disprove(machine: string): Promise<void>;
-  /** Replaces what earlier drills have learned. */
+  /** Replaces what earlier drills have learned. The BMC has just followed a power cycle, so it is trusted again. */
   calibrate(machine: string, measured: Measured, memory: number | undefined): Promise<void>;
 }
 
@@ -43,8 +44,13 @@ export function createEvidence(store: EventStore): Evidence {
     suspects: new Map(),
     of: async (machine) => (await signalRecord.get(store, machine)) ?? {},
     change,
-    disprove: (machine) => change(machine, () => ({ isDisproved: true })),
+    async disprove(machine) {
+      await noteDisproved(store, machine, true);
+      await change(machine, () => ({ isDisproved: true }));
+      await fenceRecord.change(store, machine, (known) => known && null);
+    },
     async calibrate(machine, measured, memory) {
+      await powerRecord.change(store, machine, ({ disproved, ...trusted } = { machine }) => disproved && trusted);
       if ("whyNot" in measured) return await change(machine, () => measured);
       const { rebootMs, ...found } = measured;
       const [boots, firmware] = await Promise.all([readBoots(store, machine), readFirmware(store, machine)]);

@@ -1,17 +1,19 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { bucketCopy, encodeToken, type LedgerEntry, lightsout, type Problem, type ProblemSource, type RuntimeContext } from "#events";
+import { fenceRecord } from "../fleet/fences.ts";
 import { signalRecord } from "./evidence.ts";
 
-/** Lists the machines that have outlived a proof of off, for as long as they are quarantined. */
+/** Lists the machines that have outlived a proof of off, until they are released from the quarantine that follows. */
 export function findFalseProofs({ picture }: Pick<RuntimeContext, "picture">, inventory: Inventory): ProblemSource {
   let disproved: readonly string[] | undefined;
   picture.onChange((_, key) => {
-    if (signalRecord.isKey(key)) disproved = undefined;
+    if (signalRecord.isKey(key) || fenceRecord.isKey(key)) disproved = undefined;
   });
   return async () => {
     const [seen, ledger] = await Promise.all([bucketCopy(picture, "seen"), picture.records<LedgerEntry>("ledger")]);
-    disproved ??= inventory.machines().flatMap(({ name }) => (signalRecord.in(seen, name)?.isDisproved ? name : []));
-    return disproved.filter((machine) => ledger.get(encodeToken(machine))?.value.quarantine).map(problemOf);
+    const isOutlived = (machine: string): boolean => fenceRecord.in(seen, machine)?.isOutlived === true;
+    disproved ??= inventory.machines().flatMap(({ name }) => (isOutlived(name) || signalRecord.in(seen, name)?.isDisproved ? name : []));
+    return disproved.filter((machine) => isOutlived(machine) || ledger.get(encodeToken(machine))?.value.quarantine).map(problemOf);
   };
 }
 
@@ -21,7 +23,7 @@ const problemOf = (machine: string): Problem => ({
   severity: "urgent",
   machines: [machine],
   what: `${machine} kept running while its BMC reported Off, so its volumes may have had two writers`,
-  why: "It is quarantined, and gets no fast failover until its next drill",
+  why: "It is quarantined, and its BMC releases no volumes until it has followed a power cycle or passed a drill",
   hands: `Check the volumes of ${machine}, and that its BMC address belongs to this machine`,
   commands: [lightsout("release", machine), lightsout("drill", machine)],
 });

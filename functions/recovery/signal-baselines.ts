@@ -11,7 +11,6 @@ import {
 } from "#events";
 import type { ProbePorts } from "../probes/lost.ts";
 import { type Evidence, signalRecord } from "./evidence.ts";
-import { findFalseProofs } from "./false-proofs.ts";
 
 /** A stage can still advance soon after a boot. Later, only a cleared log or a restart of the BMC changes the signal. */
 const againMs = { first: 120_000, later: 3_600_000 };
@@ -58,7 +57,6 @@ export function signalBaselinesController(options: {
     runsOn: "leader",
     everyMs: 60_000,
     gatherMs: 1000,
-    problems: findFalseProofs(options.runtime, ports.inventory),
     watch: ({ wake }: ControllerContext) => options.cluster.watch((seen) => onPicture(seen, wake)),
     async reconcile({ each, signal }: Round): Promise<number> {
       if (due.size === 0) return resyncMs;

@@ -1,5 +1,5 @@
 import { hasEnded, isShuttingDown, type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
-import { milliseconds, type RuntimeContext } from "#events";
+import { milliseconds, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFirmware } from "../fleet/boots.ts";
 import type { Evidence } from "./evidence.ts";
@@ -33,7 +33,8 @@ export async function suspicionOf(
   if (!bmc || bmc.can?.includes("prove-off") === false || node.ready === "unknown") return undefined;
   if ((await runtime.ledger.of(machine)).want === "off") return undefined;
   const record = await evidence.of(machine);
-  const { baseline, isDisproved } = record;
+  const { baseline } = record;
+  const isDisproved = record.isDisproved || (await powerRecord.get(runtime.store, machine))?.disproved !== undefined;
   const calibration = validCalibration(record, { ...(await readFirmware(runtime.store, machine)), memory: node.memory });
   const boot = calibration && wasSeenRenewed && baseline?.bootId === node.bootID ? { kind: calibration.signal, baseline } : undefined;
   // An expected silence is only measured, because it may be a kexec.

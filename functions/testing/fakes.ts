@@ -224,7 +224,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const ports: Ports = {
     inventory,
     power,
-    mains: createFakeMains(machines, reached),
+    mains: createFakeMains(machines, reached, clock),
     cluster,
     scheduling,
     os,

@@ -97,6 +97,10 @@ export interface BmcFaults {
   /** This many boot overrides are accepted but not kept. */
   forgetsOverrides: number;
   log: LogEntry[];
+  /** Refuses every request as busy, without effect, until this time on the monotonic clock. Reads are answered. */
+  busyUntil?: number | undefined;
+  /** Is busy in the same way for this many milliseconds after each accepted request, as an iDRAC10 is after a power-off. */
+  busyAfterMs?: number | undefined;
   /** Refuses a request with the error that this returns, before anything is done. */
   refuses: (verb: ActVerb) => Error | undefined;
 }
@@ -154,6 +158,8 @@ export interface FakeOutlet {
   losesAnswers: boolean;
   /** This many requests are accepted but have no effect. */
   ignores: number;
+  /** Refuses to switch as busy, without effect, until this time on the monotonic clock. */
+  busyUntil?: number | undefined;
   /** Its relay is welded: it reports what it was told, and delivers power all the same. */
   welded: boolean;
   /** Reports `unknown` until it is switched again. */

@@ -1,12 +1,12 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { Receipt } from "#adapters/power/port.ts";
-import { admit, DeviceError, type Permit } from "#events";
+import { admit, type Clock, DeviceError, type Permit } from "#events";
 import type { Surroundings } from "./boot.ts";
 import type { FakeOutlet } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 
 /** Creates the outlets of all machines. A machine has mains while one of its cords is live, or if it has no cord in any of them. */
-export function createFakeMains(machines: readonly FakeMachine[], reached: Surroundings["reached"]) {
+export function createFakeMains(machines: readonly FakeMachine[], reached: Surroundings["reached"], clock: Clock) {
   const all: FakeOutlet[] = [];
   const isLive = (outlet: FakeOutlet) => outlet.isOn() || outlet.welded;
   const fedBy = ({ feeds }: FakeOutlet) => machines.find(({ name }) => name === feeds);
@@ -41,6 +41,8 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
       answered(verb);
       if (outlet.isOn() === (to === "on") && !outlet.oldOff) return { did: "already", answer: to };
       await permit.gate();
+      if (clock.mono() < (outlet.busyUntil ?? Number.NEGATIVE_INFINITY))
+        throw new DeviceError("LO_BMC_BUSY", { target: outlet.name, operation: verb, effect: "none" }, "the device is busy: HTTP 429");
       reached({ machine: machine.name, verb, run: permit.run });
       machine.take(verb, permit.run);
       if (outlet.ignores-- <= 0) outlet.press(to, true);

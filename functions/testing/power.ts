@@ -46,7 +46,7 @@ export function createFakePower(
 
   const fail = (
     operation: string,
-    code: "LO_BMC_TIMEOUT" | "LO_BMC_UNREACHABLE" | "LO_BMC_IDENTITY",
+    code: "LO_BMC_TIMEOUT" | "LO_BMC_UNREACHABLE" | "LO_BMC_IDENTITY" | "LO_BMC_BUSY",
     effect: "none" | "unknown",
     why: string,
   ) => new DeviceError(code, { target: name, operation, effect }, why);
@@ -86,6 +86,8 @@ export function createFakePower(
     const refused = bmc.refuses(verb);
     if (refused) throw refused;
     await permit.gate();
+    if (clock.mono() < (bmc.busyUntil ?? Number.NEGATIVE_INFINITY)) throw fail(verb, "LO_BMC_BUSY", "none", "the BMC is busy: 409");
+    if (bmc.busyAfterMs) bmc.busyUntil = clock.mono() + bmc.busyAfterMs;
     reached({ machine: name, verb, run: permit.run });
     machine.take(verb, permit.run);
     if (bmc.ignores-- <= 0) effect();

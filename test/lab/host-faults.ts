@@ -10,6 +10,8 @@ export interface Faults {
   liesOff: boolean;
   /** The BMC does not answer at all. */
   bmcDead: boolean;
+  /** The BMC refuses power requests for now (409, completion code C0), and answers reads. */
+  bmcBusy: boolean;
   /** The BMC refuses a request for the state it is in already (409, completion code D5). */
   refusesAlready: boolean;
   /** No standby power: the machine is off and its BMC is gone. */
@@ -55,6 +57,7 @@ export const noFaults = (): Faults => ({
   ignores: new Set(),
   liesOff: false,
   bmcDead: false,
+  bmcBusy: false,
   refusesAlready: false,
   noMains: false,
   reports: undefined,

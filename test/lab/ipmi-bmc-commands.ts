@@ -118,6 +118,7 @@ export function createIpmiCommands(options: {
       if (data.length < 1) return refuse(short);
       const action = actions[data.readUInt8(0)];
       if (!action) return refuse(0xcc);
+      if (host.faults.bmcBusy) return refuse(0xc0);
       return host.press(action, "bmc") === "already" && host.faults.refusesAlready ? refuse(0xd5) : ok();
     },
     "0/4"(data) {

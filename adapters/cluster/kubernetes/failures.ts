@@ -64,7 +64,10 @@ export function refusedError(call: ApiCall, status: number, body: unknown, raw: 
   const error =
     status === 429 && !isVerdict([message, ...causes])
       ? new BusyError(about, said, retryAfterMs ?? 1000)
-      : new DeviceError(unreachable ? "LO_CLUSTER_UNREACHABLE" : "LO_CLUSTER_REFUSED", about, said, hint === undefined ? {} : { hint });
+      : new DeviceError(unreachable ? "LO_CLUSTER_UNREACHABLE" : "LO_CLUSTER_REFUSED", about, said, {
+          ...(hint !== undefined && { hint }),
+          isTemporary: reason === "Conflict",
+        });
   refusals.set(error, { status, reason, message, causes: causes.filter(Boolean), retryAfterMs });
   return error;
 }

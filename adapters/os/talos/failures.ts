@@ -39,6 +39,9 @@ const refusals: Partial<Record<Code, DeviceErrorCode>> = {
 /** Status codes for temporary problems, where the request itself is fine. */
 const temporary = [Code.Unavailable, Code.ResourceExhausted, Code.Aborted, Code.Canceled];
 
+/** The failed preconditions that pass by themselves. They have the same status as lasting ones, such as a wrong role. */
+const notYet = /already in progress|not available yet|not in sync yet/;
+
 const answers = new WeakMap<LightsoutError, { readonly code: Code; readonly message: string }>();
 
 /** The status that the machine itself returned, if `error` was created from such a response. */
@@ -75,6 +78,10 @@ function answered(attempt: Attempt, code: Code, message: string): Error {
   const detail = `${Code[code] ?? code}${message ? `: ${shorten(message)}` : ""}`;
   const create = (): LightsoutError => {
     if (code === Code.Unimplemented) return new UnsupportedError(attempt.machine, attempt.operation, `the machine answered ${detail}`);
+    if (code === Code.FailedPrecondition && notYet.test(message)) {
+      const about = { target: attempt.machine, operation: attempt.operation, effect: "none" } as const;
+      return new DeviceError("LO_TALOS_REFUSED", about, `the machine answered ${detail}`, { isTemporary: true });
+    }
     const refused = refusals[code];
     if (refused) return talosError({ ...attempt, sent: false }, refused, `the machine answered ${detail}`);
     if (code === Code.DeadlineExceeded) return talosError(attempt, "LO_TALOS_TIMEOUT", `the machine answered ${detail}`);

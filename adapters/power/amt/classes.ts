@@ -51,11 +51,17 @@ const refusals: ReadonlyMap<string | undefined, string> = new Map([
   ["4099", "busy"],
 ]);
 
+/** Those that depend on the machine's present state. */
+const temporary: readonly (string | undefined)[] = ["2", "6", "4097", "4099"];
+
 /** Calls a method that changes something, and returns what AMT answered. Status 200 does not mean that AMT has accepted it. */
 export async function invoke(writer: Writer, operation: string, message: string, hint: string): Promise<string> {
   const value = text(await writer.write(operation, message), "ReturnValue");
   if (accepted.includes(value ?? "")) return `${operation}: ReturnValue ${value}`;
   const refusal = refusals.get(value);
   const about = { target: writer.machine, operation, effect: refusal ? "none" : "unknown" } as const;
-  throw new DeviceError("LO_BMC_REFUSED", about, `AMT returned ${value ?? "no value"}${refusal ? ` (${refusal})` : ""}`, { hint });
+  throw new DeviceError("LO_BMC_REFUSED", about, `AMT returned ${value ?? "no value"}${refusal ? ` (${refusal})` : ""}`, {
+    hint,
+    isTemporary: temporary.includes(value),
+  });
 }

@@ -1,4 +1,4 @@
-import type { Permit } from "#events";
+import { DeviceError, type Permit } from "#events";
 import type { Receipt } from "../port.ts";
 import { coldReset } from "./commands/app.ts";
 import { acknowledgeBootInfo, getBootFlags, type IpmiBootTarget, keepBootFlags, setBootFlags } from "./commands/boot.ts";
@@ -7,6 +7,10 @@ import type { Conversation } from "./conversation.ts";
 
 /** Checks the BMC's identity before a write. Throws when the BMC belongs to another machine. */
 export type Check = (bmc: Conversation) => Promise<void>;
+
+/** The error for D5, which BMCs return while an earlier change of the power has not settled. */
+const notNow = ({ machine, verb }: Permit, message: string, hint: string): DeviceError =>
+  new DeviceError("LO_BMC_REFUSED", { target: machine, operation: verb, effect: "none" }, message, { hint, isTemporary: true });
 
 /**
  * Turns the machine on or off, or asks its operating system to shut down (`soft`). Sends nothing if the machine is already in that state.
@@ -20,11 +24,10 @@ export async function switchPower(bmc: Conversation, permit: Permit, what: "on" 
   if (!wrongState) return { did: "sent", answer };
   const after = await bmc.need(getChassisStatus);
   if (after.on === wanted) return { did: "already", answer: `${answer}; chassis status ${after.raw}` };
-  throw bmc.fail(
-    "LO_BMC_REFUSED",
-    "none",
+  throw notNow(
+    permit,
     `${answer}, but chassis status ${after.raw} still reads ${after.on ? "on" : "off"}`,
-    "Check the machine directly, because its BMC reports conflicting states",
+    "If this lasts, check the machine directly, because its BMC reports conflicting states",
   );
 }
 
@@ -68,6 +71,6 @@ export async function bootNext(bmc: Conversation, permit: Permit, target: IpmiBo
 export async function resetBmc(bmc: Conversation, permit: Permit, check: Check): Promise<Receipt> {
   await check(bmc);
   const { wrongState, answer } = await bmc.write(coldReset, permit);
-  if (wrongState) throw bmc.fail("LO_BMC_REFUSED", "none", answer);
+  if (wrongState) throw notNow(permit, answer, "Try again later");
   return { did: "sent", answer };
 }

@@ -37,6 +37,9 @@ export function completionText(code: number): string {
 /** The BMC is busy and may respond later. Retrying sooner than after five seconds has crashed BMCs (OpenStack Ironic). */
 export const isBusy = (code: number): boolean => code === 0xc0 || code === 0xc3 || code === 0xd2;
 
+/** The BMC refuses for now: it is updating its sensor records or its firmware, or cannot reach another controller. */
+export const isTemporary = (code: number): boolean => code === 0xd0 || code === firmwareUpdating || code === 0xd3;
+
 /** A refusal after which the BMC may still have executed the command. */
 export const mayHaveActed = (code: number): boolean => code === 0xc3 || code === 0xce || code === 0xcf || code === 0xff;
 

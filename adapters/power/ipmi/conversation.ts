@@ -1,5 +1,5 @@
 import { type Clock, DeviceError, type DeviceErrorCode, type Effect, GateClosedError, type Permit, UnsupportedError } from "#events";
-import { completionText, isBusy, mayHaveActed, unknownCommand, wrongState } from "./completion.ts";
+import { completionText, isBusy, isTemporary, mayHaveActed, unknownCommand, wrongState } from "./completion.ts";
 import type { Command } from "./message.ts";
 import type { Session } from "./session.ts";
 import { type IpmiTimeouts, waits } from "./timing.ts";
@@ -55,6 +55,11 @@ export function createConversation(options: {
   const fail: Conversation["fail"] = (code, effect, message, hint, cause) =>
     new DeviceError(code, { target: machine, operation, effect }, message, { ...(hint !== undefined && { hint }), cause });
 
+  const refusal = (completion: number, effect: Effect, message: string): DeviceError =>
+    new DeviceError(isBusy(completion) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", { target: machine, operation, effect }, message, {
+      isTemporary: isTemporary(completion),
+    });
+
   const once = async <T>(command: Command<T>): Promise<Reply<T>> => {
     const { response, sent } = await session.request(command, { waits: waits(timeouts.packetMs, timeouts.tries), signal });
     if (!response) {
@@ -103,7 +108,7 @@ export function createConversation(options: {
     async need(command) {
       const reply = await bmc.ask(command);
       if (reply.ok) return reply.value;
-      throw fail("LO_BMC_REFUSED", hasWritten ? "unknown" : "none", `${command.name}: ${completionText(reply.completion)}`);
+      throw refusal(reply.completion, hasWritten ? "unknown" : "none", `${command.name}: ${completionText(reply.completion)}`);
     },
     async write(command, permit, { optional } = { optional: false }) {
       const before = hasWritten;
@@ -135,7 +140,7 @@ export function createConversation(options: {
       // Some IPMI commands are optional, such as Cold Reset. Only sending a command shows whether the BMC supports it.
       if (response.completion === unknownCommand && !before) throw new UnsupportedError(machine, operation, answer);
       const effect: Effect = before || mayHaveActed(response.completion) ? "unknown" : "none";
-      throw fail(isBusy(response.completion) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", effect, answer);
+      throw refusal(response.completion, effect, answer);
     },
   };
   return bmc;

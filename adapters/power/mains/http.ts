@@ -115,7 +115,10 @@ export function accepted(answer: Answer, target: string, { operation, permit }: 
   if (status === 401) throw wrongLogin(target, operation, "the device rejects the login");
   const isRefusal = status >= 400 && status < 500;
   const about = { target, operation, effect: permit && !isRefusal ? "unknown" : "none" } as const;
-  if (status === 429 || status === 503) throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`);
+  if (status === 429 || status === 503) {
+    const retryAfterMs = 1000 * Number(answer.headers["retry-after"]) || 0;
+    throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`, { retryAfterMs });
+  }
   if (httpsTarget(answer)) {
     const hint =
       "Set mains.tls with the device's pin or CA, and set the HTTPS port if it is not the default. `lightsout init <address> --add` shows a Shelly's fingerprint";

@@ -136,7 +136,10 @@ function createSession(login: SnmpLogin, options: object): Session {
 }
 
 /** The errors with which an agent says that it has changed nothing (RFC 3416, 4.2.5). */
-const refusals = /^(NoAccess|NotWritable|ReadOnly|NoSuchName|NoCreation|BadValue|Wrong\w+|Inconsistent\w+|AuthorizationError)\b/;
+const refusals =
+  /^(NoAccess|NotWritable|ReadOnly|NoSuchName|NoCreation|BadValue|Wrong\w+|Inconsistent\w+|AuthorizationError|ResourceUnavailable)\b/;
+/** Those of them that depend on its present state. */
+const temporary = /^(InconsistentValue|ResourceUnavailable)\b/;
 
 /** Keeps neither the library's error nor its text, because some of them hold the community or the keys. */
 function failed(error: NodeJS.ErrnoException, { sent, ...what }: { target: string; operation: string; sent: boolean }): DeviceError {
@@ -144,7 +147,10 @@ function failed(error: NodeJS.ErrnoException, { sent, ...what }: { target: strin
   if (error.name === "RequestFailedError") {
     const message = `the PDU returned ${error.message}`;
     const hint = "Check the outlet number, and that this login has write access";
-    return new DeviceError("LO_BMC_REFUSED", refusals.test(error.message) ? { ...what, effect: "none" } : about, message, { hint });
+    return new DeviceError("LO_BMC_REFUSED", refusals.test(error.message) ? { ...what, effect: "none" } : about, message, {
+      hint,
+      isTemporary: temporary.test(error.message),
+    });
   }
   if (/TimedOut|Timeout|Abort/.test(error.name)) {
     const hint = "Check its address and the network, and the login: a PDU does not answer a wrong community or privacy password";

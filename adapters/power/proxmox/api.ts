@@ -43,7 +43,10 @@ export function createApi(options: HttpDevice): Api {
     const refused = reply.status < 500 || changedNothing(message);
     const about = { target: machine, operation, effect: request.changes && !refused ? "unknown" : "none" } as const;
     const Failure = code === "LO_BMC_UNREACHABLE" ? NodeUnreachableError : DeviceError;
-    throw new Failure(code, about, `Proxmox answered ${message}`, hint === undefined ? {} : { hint });
+    throw new Failure(code, about, `Proxmox answered ${message}`, {
+      ...(hint !== undefined && { hint }),
+      isTemporary: isTemporary(message),
+    });
   };
 
   return {
@@ -60,11 +63,12 @@ export const isLocked = (message: string): boolean => /is locked|can't lock file
 /** Whether the node that was asked does not have the VM. */
 export const isElsewhere = (message: string): boolean => /Configuration file '[^']*' does not exist/.test(message);
 
+/** Whether a refusal passes by itself: after a task, a migration, a loss of quorum, or somebody else's change of the configuration. */
+export const isTemporary = (message: string): boolean =>
+  isLocked(message) || isElsewhere(message) || /no quorum|checksum mis|modified configuration/.test(message);
+
 /** Whether this is one of the checks that Proxmox makes before it touches a VM (qemu-server, PVE/API2/Qemu.pm). */
-export const changedNothing = (message: string): boolean =>
-  isLocked(message) ||
-  isElsewhere(message) ||
-  /already running|not running|is paused|no quorum|checksum mis|modified configuration/.test(message);
+export const changedNothing = (message: string): boolean => isTemporary(message) || /already running|not running|is paused/.test(message);
 
 function judge(status: number, message: string): { code: DeviceErrorCode; hint?: string } {
   if (status === 401) return { code: "LO_BMC_AUTH", hint: "Check the token's id in bmc.user, its secret in bmc.password, and its expiry" };

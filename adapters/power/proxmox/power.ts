@@ -15,7 +15,7 @@ import type { HttpDevice } from "../http.ts";
 import type { BootTarget, Capability, Power, Receipt, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 import { aboutVm, maySetBoot, rightsOf } from "./about.ts";
-import { changedNothing, createApi, isLocked } from "./api.ts";
+import { changedNothing, createApi, isLocked, isTemporary } from "./api.ts";
 import { overrideOf, planBoot } from "./boot.ts";
 import { type Nodes, pathOfVm } from "./nodes.ts";
 import { haState, identityOf, powerOf, whyBusy } from "./vm.ts";
@@ -90,6 +90,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     if (until !== undefined && powerOf(now).state === until) return { did: "already", answer };
     throw new DeviceError(isLocked(ended) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", { target: machine, operation: verb, effect }, answer, {
       hint: `See the log of task ${task} in Proxmox`,
+      isTemporary: isTemporary(ended),
     });
   };
 

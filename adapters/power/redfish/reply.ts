@@ -90,7 +90,16 @@ export function accepted(reply: Reply, about: About): Reply {
   const keys = notesOf(reply.body).map((note) => note.key);
   const effect = about.changes && status >= 500 ? "unknown" : "none";
   const fail = (code: DeviceErrorCode, message: string, hint?: string): never => {
-    const error = new DeviceError(code, { ...about, effect }, message, { cause: new Error(reply.summary), ...(hint ? { hint } : {}) });
+    // A conflict is about the machine's present state, such as a power-off that has not settled.
+    const retry = {
+      isTemporary: status === 409,
+      retryAfterMs: 1000 * Number(/^\d+$/.exec(reply.header("retry-after")?.trim() ?? "") ?? 0),
+    };
+    const error = new DeviceError(code, { ...about, effect }, message, {
+      cause: new Error(reply.summary),
+      ...retry,
+      ...(hint ? { hint } : {}),
+    });
     statuses.set(error, status);
     throw error;
   };

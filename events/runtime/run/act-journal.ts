@@ -31,8 +31,12 @@ function outcomesSinceDecision(context: RunContext, step: string): ReturnType<ty
 export const attemptsOf = (context: RunContext, step: string): number =>
   outcomesSinceDecision(context, step).filter(({ sent }) => sent !== false).length;
 
-/** For how long the act has repeatedly been too late to be sent. Time in which a guard held it back does not count. */
-export function lateMs(context: RunContext, step: string): number {
+/** Whether the act has had an attempt, also before a person's decision. */
+export const wasAttempted = (context: RunContext, step: string): boolean =>
+  outcomesOf(replayable(context.journal.entries), step).some(({ sent }) => sent !== false);
+
+/** For how long the act has repeatedly been too late to be sent, or refused for now. Time in which a guard held it back does not count. */
+export function uncountedMs(context: RunContext, step: string): number {
   const entries = replayable(context.journal.entries);
   const from = entries.findLastIndex(
     (entry) => "step" in entry && entry.step === step && (entry.is !== "outcome" || entry.sent !== false) && entry.is !== "intent",
@@ -44,7 +48,7 @@ export function lateMs(context: RunContext, step: string): number {
 /**
  * Records the outcome of an attempt.
  *
- * @param counts whether the outcome counts as an attempt; false if nothing was sent and the machine was not the cause
+ * @param counts whether the outcome counts as an attempt; false if nothing was sent and the machine was not the cause, or the refusal is temporary
  */
 export async function outcome(
   context: RunContext,

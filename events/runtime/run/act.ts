@@ -6,7 +6,7 @@ import { codeOfAct } from "../../outcome.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
-import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry } from "./act-journal.ts";
+import { attemptsOf, latest, outcome, outcomesOf, park, positionWithRetry, uncountedMs, wasAttempted } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { isWaitingInStep, noteExecuting } from "./crashes.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
@@ -18,8 +18,11 @@ type Outcome = Extract<Fact, { is: "outcome" }>;
 
 /** If an act waits longer than this for a slot, the machine is observed and the guards are asked again. */
 const judgedForMs = 5000;
-/** An act that was too late to be sent is retried after `lateAgainMs`. If it is still too late after `lateForMs`, a person is asked. */
-const lateAgainMs = 5000;
+/** The shortest pause after an act was too late to be sent, or was refused for now. Retrying sooner has crashed BMCs. */
+const againMs = 5000;
+/** The pause after a refusal grows with its age, up to this. */
+const longestPauseMs = 60_000;
+/** If an act is still too late after this long, a person is asked. */
 const lateForMs = 15 * 60_000;
 
 /**
@@ -46,11 +49,12 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if (tried >= attempts && last && act.refusal) throw await act.refusal(last.seen);
     if (tried >= attempts)
       return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
-    if (lateMs(context, step) > lateForMs) {
-      const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "the device or the store is too slow"}`;
+    const obstacle = await attempt(context, step, act, times);
+    if (obstacle === "unobservable") return skipAct(context, step, act);
+    if (obstacle === "late" && uncountedMs(context, step) > lateForMs) {
+      const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${latest(context, step, "outcome")?.seen}`;
       return act.within === undefined && !act.mayFail ? park(context, step, late) : skipAct(context, step, act);
     }
-    if ((await attempt(context, step, act, times)) === "unobservable") return skipAct(context, step, act);
   }
 }
 
@@ -115,7 +119,7 @@ function resultOf(outcome: Outcome): ActOutcome {
   return { result: outcome.result === "already" ? "already" : "done", seen: outcome.seen, ...(code && { code }) };
 }
 
-async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
+async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | Performed["unsent"]> {
   const { clock } = context.runtime;
   const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
@@ -128,7 +132,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
     const attempts = outcomesOf(context.journal.entries, step).length;
     // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. A needless act
     // has not happened: `done` would note a restart in the ledger, which fulfils other orders.
-    const result = !latest(context, step, "outcome") || before.isNeedless ? "already" : "done";
+    const result = !wasAttempted(context, step) || before.isNeedless ? "already" : "done";
     const { code, seen } = before;
     await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen, ...(code && { code }), position });
     return undefined;
@@ -146,7 +150,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   await unlessEnded(context, () => Promise.race([slot.promise, sending]));
   const sent = await sending;
   if (sent) await conclude(context, step, act, times, sent);
-  return undefined;
+  return sent?.unsent;
 }
 
 /** Ends the run if an earlier power act through another interface has an unknown outcome. */
@@ -193,21 +197,27 @@ async function send(context: RunContext, step: string, act: Act, times: Times, {
 
 /** Records the outcome: immediately if nothing was sent, otherwise when it can be observed. */
 async function conclude(context: RunContext, step: string, act: Act, times: Times, sent: Sent): Promise<void> {
-  const { attempt, effect, fresh, refused, seen, since, unsent } = sent;
+  const { attempt, effect, fresh, refused, retryAfterMs, seen, since, unsent } = sent;
   const { leaves } = act;
   if (effect === "unknown") {
     await outcome(context, { step, attempt }, await settle(context, act, times, since ?? context.runtime.clock.mono(), sent));
     if (leaves && (await act.leftNothing?.(seen))) await context.journal.append({ is: "cleared", kind: leaves.kind });
     return;
   }
+  const refusedMs = uncountedMs(context, step);
+  // Temporary refusals count as one attempt when they have lasted for the settle time.
+  const isTemporary = retryAfterMs !== undefined && refusedMs < times.settleMs;
+  const counts = unsent === undefined && !isTemporary;
   // If the act was held back before its intent was written, there is no outcome to record. The guards say why it waits.
-  if (since !== undefined || unsent !== "held") await outcome(context, { step, attempt }, { is: "not-done", seen }, unsent === undefined);
+  if (since !== undefined || unsent !== "held") await outcome(context, { step, attempt }, { is: "not-done", seen }, counts);
   // Nothing reached the device, so this attempt left no mark there.
   if (leaves && fresh) await context.journal.append({ is: "cleared", kind: leaves.kind });
-  if (refused) throw refused;
-  if (unsent === undefined) return;
-  context.show({ status: "waiting", reason: `${act.verb}: ${seen}`, step, nextWake: context.runtime.clock.now() + lateAgainMs });
-  await context.control.wait(unsent === "late" ? lateAgainMs : 1000);
+  if (refused && !isTemporary) throw refused;
+  if (unsent === undefined && retryAfterMs === undefined) return;
+  const backoffMs = retryAfterMs === undefined ? 0 : Math.min(Math.max(retryAfterMs, isTemporary ? refusedMs / 5 : 0), longestPauseMs);
+  const pauseMs = unsent === "held" ? 1000 : Math.max(againMs, Math.ceil(backoffMs));
+  context.show({ status: "waiting", reason: `${act.verb}: ${seen}`, step, nextWake: context.runtime.clock.now() + pauseMs });
+  await context.control.wait(pauseMs);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
-import { approvals, countRestarts, hasCut } from "../../journal-queries.ts";
+import { approvals, countRestarts, hasCut, isAttempt } from "../../journal-queries.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -191,7 +191,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     machine: act.machine,
     verb: act.verb,
     // A restart of the BMC leaves nothing on the machine that the run must finish.
-    first: !entries.some((entry) => (entry.is === "intent" && entry.verb !== "reset-controller") || entry.is === "obliged"),
+    first: !entries.some((entry) => (isAttempt(entries, entry) && entry.verb !== "reset-controller") || entry.is === "obliged"),
     hasCut: hasCut(entries),
     restarts: countRestarts(entries),
     approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),

@@ -1,8 +1,19 @@
-import { BusyError, type Effect, effectOf, explain, GateClosedError, GateMissedError, LightsoutError, RefusedError } from "../../errors.ts";
+import {
+  BusyError,
+  DeviceError,
+  type Effect,
+  effectOf,
+  explain,
+  GateClosedError,
+  GateMissedError,
+  LightsoutError,
+  pauseAfterRefusal,
+  RefusedError,
+} from "../../errors.ts";
 import { type Fact, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
-import { isAdmitted, mintPermit, type Permit } from "../permit.ts";
+import { type ActVerb, isAdmitted, mintPermit, type Permit, switchesOn } from "../permit.ts";
 import { leavesGateUnawaited } from "../unawaited-gate.ts";
 import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";
@@ -17,6 +28,8 @@ export interface Performed {
   readonly refused?: RefusedError;
   /** Set if nothing was sent for a reason outside the machine: there is an objection to the act (`held`), or it was too late or the API busy (`late`). */
   readonly unsent?: "held" | "late";
+  /** Set if the device has refused for now: the shortest pause before the next request. */
+  readonly retryAfterMs?: number | undefined;
   /** The monotonic time just before the intent was written; `undefined` if no intent was written. */
   readonly since: number | undefined;
 }
@@ -61,7 +74,7 @@ export async function perform(
     });
     answer = { effect: "unknown", seen, isAnswered: true };
   } catch (error) {
-    if (!(error instanceof RunLostError)) answer = failed(error, gate, permit !== undefined && isAdmitted(permit));
+    if (!(error instanceof RunLostError)) answer = failed(error, act, gate, permit !== undefined && isAdmitted(permit));
   }
   await gate.shut();
   if (!answer) throw new RunLostError(name.run);
@@ -69,18 +82,18 @@ export async function perform(
   return { ...answer, since: gate.since };
 }
 
-function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
+function failed(error: unknown, { verb }: Act, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
   if (error instanceof BusyError || error instanceof GateMissedError) return { effect: "none", seen, unsent: "late" };
   // An act that did not wait for the gate has sent its request, whatever the gate said afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
-  if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error) };
+  if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error, verb) };
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
   if (gate.closed) return { effect: "none", seen, unsent: gate.closed };
   if (error instanceof LightsoutError && error.code === "LO_STEP_TIMEOUT") {
     return { effect: "none", seen: `not sent: the device was not ready in time (${seen})`, unsent: "late" };
   }
-  return { effect: "none", seen, ...refusal(error) };
+  return { effect: "none", seen, ...refusal(error, verb) };
 }
 
 /** The act was performed without an intent, so it would be repeated after a crash. The run fails to show the function's author the bug. */
@@ -89,7 +102,17 @@ const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): Ligh
     hint: "Check the machine. In your function, pass the permit to a port, or await permit.gate() immediately before the request",
   });
 
-const refusal = (error: unknown) => (error instanceof RefusedError ? { refused: error } : {});
+/** Many devices drop their link for a moment after a power-off. Other acts have a way around a silent device, and should take it soon. */
+const isOutOfReach = (error: unknown, verb: ActVerb): boolean =>
+  switchesOn(verb) &&
+  error instanceof DeviceError &&
+  error.effect === "none" &&
+  ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
+
+const refusal = (error: unknown, verb: ActVerb): Pick<Performed, "refused" | "retryAfterMs"> => ({
+  ...(error instanceof RefusedError && { refused: error }),
+  retryAfterMs: isOutOfReach(error, verb) ? 0 : pauseAfterRefusal(error),
+});
 
 /** How long after the start of its intent a request may still be sent, on both clocks. */
 export const gateDeadlineMs = 5000;

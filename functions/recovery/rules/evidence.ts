@@ -57,6 +57,20 @@ export function hasMoved(kind: BootSignalKind, before: BootSignals, now: BootSig
 export const isStale = (node: NodeView | undefined, loss: { readonly lastLease?: string | undefined } | undefined): boolean =>
   loss?.lastLease !== undefined && loss.lastLease === node?.leaseRenewed;
 
+/**
+ * Returns a test for whether a boot that was proven off still runs. Give it each reading of a Node that shows the old boot id.
+ */
+export function createOldBootTest(): (node: NodeView) => boolean {
+  const leases = new Set<string | undefined>();
+  let hasBeenUnknown = false;
+  return ({ leaseRenewed, ready }) => {
+    hasBeenUnknown ||= ready === "unknown";
+    if (ready === "unknown") return false;
+    // A Ready that never became Unknown may be stale, and a new kubelet may renew the lease once before it reports its boot id.
+    return hasBeenUnknown || leases.add(leaseRenewed).size > 2;
+  };
+}
+
 /** The Nodes as Kubernetes will show them if the late leases are not renewed. */
 export const withLateAsUnknown = (nodes: readonly NodeView[], late: ReadonlySet<string> | undefined): readonly NodeView[] =>
   late?.size ? nodes.map((node) => (late.has(node.machine ?? "") ? { ...node, ready: "unknown" } : node)) : nodes;

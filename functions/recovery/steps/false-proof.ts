@@ -3,6 +3,7 @@ import type { Ports } from "../../define.ts";
 import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { untaint } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
+import { createOldBootTest } from "../rules/evidence.ts";
 
 const outlived = "it still runs in the boot that was proven off";
 
@@ -13,15 +14,10 @@ export function unlessProofWasFalse(
   step: Step,
   ports: Pick<Ports, "inventory" | "cluster" | "history">,
 ): Step {
-  const leases = new Set<string | undefined>();
-  let wasUnknown = false;
+  const stillRuns = createOldBootTest();
   const hasOutlived = async (signal: AbortSignal): Promise<boolean> => {
     const node = bootId && step.left("out-of-service-taint") ? await nodeIfReachable(machine, ports, signal) : undefined;
-    if (node?.bootID !== bootId) return false;
-    wasUnknown ||= node.ready === "unknown";
-    if (node.ready === "unknown") return false;
-    // A Ready that never became Unknown may be stale, and a new kubelet may renew the lease once before it reports its boot id.
-    return wasUnknown || leases.add(node.leaseRenewed).size > 2;
+    return node?.bootID === bootId && stillRuns(node);
   };
   const fail = async (): Promise<never> => {
     const its = prefixed(step, "the proof was false: ");

@@ -25,7 +25,10 @@ export async function fenceLost(
     found.isOff = true;
     found.asksLater = await step.read(
       "see whether its BMC proves it off",
-      async (signal) => !(await evidence?.of(machine))?.isDisproved && (await bmcReadsOff(machine, ports, signal)),
+      async (signal) =>
+        !(await evidence?.of(machine))?.isDisproved &&
+        !(await ports.restrictions.fences?.distrusts?.(machine, true)) &&
+        (await bmcReadsOff(machine, ports, signal)),
     );
     if (!found.asksLater && !(await mayPowerOn())) throw new RefusedError(`${machine} has started: there is nothing to recover`);
   };

@@ -19,7 +19,7 @@ type Options = Partial<Parameters<typeof startRig>[0]> & {
 export async function fastSite({ facts, isDrilled = true, post = 150, signal = { kind: "counter" }, ...options }: Options = {}) {
   const rig = await startRig({
     machines: rack.slice(0, 3).map((one) => ({ name: one, bootTime: "15m", ...facts })),
-    watch: ["recovery", "late-leases", "boot-signals", "storms", "attention"],
+    watch: ["recovery", "late-leases", "boot-signals", "proofs", "storms", "attention"],
     functions: [nodeLost, drill],
     written: {},
     ...options,

@@ -1,0 +1,114 @@
+import { expect, test } from "vitest";
+import { isDistrusted, kindOfEntry, powerRecord } from "#events";
+import drill from "#functions/drill.ts";
+import nodeLost from "#functions/node-lost.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
+import { serves } from "../mains-site.ts";
+import { fastSite, name } from "./fast-site.ts";
+
+const off = { state: "off", raw: "Off" } as const;
+
+async function start() {
+  const watch = ["recovery", "late-leases", "boot-signals", "proofs", "power", "readiness", "attention"];
+  const site = await fastSite({ watch, functions: [nodeLost, drill, powerCycle, powerOff], post: 15, isDrilled: false });
+  const { runtime } = site.rig;
+  const seen = () => powerRecord.get(runtime.store, name);
+  const problems = async () => (await runtime.attention.all()).map((entry) => `${entry.severity} ${kindOfEntry(entry)}`);
+  const lie = async (): Promise<number> => {
+    site.box.bmc.reads = off;
+    return await site.secondsUntil("it is disproved", async () => isDistrusted(await seen()));
+  };
+  const partition = async (seconds: number): Promise<void> => {
+    site.box.isolate();
+    await site.pass(seconds);
+    site.box.isolate(false);
+  };
+  return { ...site, seen, problems, lie, partition };
+}
+
+test("a BMC that reads Off while the lease is renewed is reported, and frees no volume", async () => {
+  const { box, lie, partition, pass, problems, rig } = await start();
+  expect(await lie()).toBeLessThan(120);
+  await pass(180);
+  expect(await problems()).toEqual(["normal unprotected"]);
+  await partition(200);
+  await pass(300);
+  expect([box.did.taint, box.volumes, rig.world.violations()]).toEqual([0, ["pvc-db-0"], []]);
+});
+
+test("once it reads On again, it frees volumes after a cut that it follows, and is then trusted", async () => {
+  const { box, lie, pass, problems, rig, seen } = await start();
+  await lie();
+  box.bmc.reads = undefined;
+  await pass(300);
+  expect(await problems()).toEqual([]);
+  box.hang();
+  await rig.until("it is back", () => box.did.on > 0 && serves(box));
+  await pass(120);
+  expect([box.did.taint, (await seen())?.disproved]).toEqual([1, undefined]);
+});
+
+test("until then, its next Off frees no volume", async () => {
+  const { box, lie, partition, pass } = await start();
+  await lie();
+  box.bmc.reads = undefined;
+  await pass(300);
+  box.bmc.reads = off;
+  await partition(200);
+  expect([box.did.cordon, box.did.taint]).toEqual([1, 0]);
+});
+
+test("a drill makes it trusted", async () => {
+  const { box, lie, rig, runDrill, seen } = await start();
+  await lie();
+  box.bmc.reads = undefined;
+  expect([await rig.ended(await runDrill()), (await seen())?.disproved]).toEqual(["ok", undefined]);
+});
+
+test("an Off that comes seconds early, and a stored Off of a machine that has started, disprove nothing", async () => {
+  const { box, pass, rig, seen } = await start();
+  const disproved: unknown[] = [];
+  rig.runtime.picture.onChange(() => void seen().then((now) => now?.disproved && disproved.push(now)));
+  Object.assign(box.bmc, { reportsEarly: true, latencyMs: 9000 });
+  for (let times = 0; times < 6; times += 1) {
+    box.press("off", 9000);
+    await pass(65 + times);
+    box.press("on", 0);
+    await pass(120);
+  }
+  expect(disproved).toEqual([]);
+});
+
+/** A partitioned machine keeps running, and is tainted on the word of its BMC. */
+async function falselyFenced() {
+  const site = await start();
+  site.box.isolate();
+  site.box.bmc.reads = off;
+  await site.rig.until("it is tainted", () => site.box.did.taint > 0);
+  return site;
+}
+
+test.each(["fails", "is cancelled", "waits for a person"])("the old boot id is a false proof if the recovery %s", async (end) => {
+  const { box, pass, problems, recovery, rig, seen } = await falselyFenced();
+  if (end === "is cancelled") await rig.say("run-cancel-requested", { run: await recovery() });
+  if (end === "fails") box.bmc.reads = undefined;
+  await pass(end === "fails" ? 5 : 600);
+  box.bmc.reads = undefined;
+  box.isolate(false);
+  await pass(300);
+  expect(await problems()).toContain("urgent false-proof");
+
+  await rig.say("hold-released", { scope: "machine", name });
+  await pass(300);
+  expect(await problems()).not.toContain("urgent false-proof");
+  expect(isDistrusted(await seen())).toBe(true);
+});
+
+test("a fenced machine that returns with a new boot id is no false proof", async () => {
+  const { box, pass, problems, rig } = await start();
+  box.hang();
+  await rig.until("it is back", () => box.did.on > 0 && serves(box));
+  await pass(300);
+  expect([box.did.taint, await problems()]).toEqual([1, []]);
+});
