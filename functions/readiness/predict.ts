@@ -6,6 +6,7 @@ import {
   failedRevival,
   healthyRecord,
   isBroken,
+  isDistrusted,
   type PowerFailure,
   pausesIn,
   worstVerdict,
@@ -58,7 +59,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const ofPower = failure ? failedPower(facts, failure) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    const obstacles = [ofPower || undefined, occupiedBy(facts, seen)];
+    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
     obstacles.push(ofEtcd, unmetPrecondition(facts, look, seen), ofPower ? undefined : hindranceOfBmc(facts, seen));
     const worst = worstVerdict(obstacles.filter((obstacle) => obstacle !== undefined));
@@ -137,6 +138,11 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   const broken = controllerHealth(runtime).find((health) => health.name === "recovery" && isBroken(health));
   return broken && { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
 }
+
+const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>
+  machine.bmc && isDistrusted(power)
+    ? { says: "refuse", key: "bmc-disproved", reason: "its BMC has reported Off while it ran, and has not followed the power since" }
+    : undefined;
 
 function failedPower({ entry, machine, power }: MachineFacts, { cause, why }: PowerFailure): Obstacle {
   const key = `bmc-${cause ?? "unreachable"}` as const;

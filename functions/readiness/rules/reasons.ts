@@ -84,6 +84,11 @@ export const reasons = {
   "bmc-certificate": fault("elsewhere"),
   "bmc-error": fault("elsewhere"),
   "bmc-unreachable": fault("elsewhere"),
+  "bmc-disproved": fault({
+    what: "cannot be fenced: the BMC has reported Off while the machine ran, so it releases no volumes",
+    hands: "Check that the BMC belongs to this machine. Then restart the BMC or update its firmware, and run a drill",
+    afterMs: 0,
+  }),
   // A BMC's identity is read only every ten minutes.
   identity: fault({ what: "cannot be recovered: the identity check fails, so every action is refused", afterMs: minutes }),
   role: fault({ what: "cannot be recovered: the inventory and Kubernetes disagree about the role" }),

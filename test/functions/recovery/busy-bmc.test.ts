@@ -12,11 +12,10 @@ async function start() {
   const box = rig.world.machine(machine);
   await rig.clock.sleep(2 * minutes);
   const urgent = async () => (await rig.runtime.attention.all()).filter(({ severity }) => severity === "urgent");
-  const cycle = () => rig.say("power-cycle", { machine, hard: true, reason: "test" });
   const refuseOn = (error: Error): void => {
     box.bmc.refuses = (verb) => (verb === "power-on" ? error : undefined);
   };
-  return { rig, box, urgent, cycle, refuseOn };
+  return { rig, box, urgent, refuseOn };
 }
 
 const busy = new DeviceError("LO_BMC_BUSY", { target: machine, operation: "power-on", effect: "none" }, "409");
@@ -50,7 +49,7 @@ test("a parked run that has left its machine off is urgent, and its command brin
   expect(entry?.what).toContain(`${machine} is off`);
   expect(JSON.stringify(entry)).toContain(`${run?.run} did-not-happen`);
   box.bmc.refuses = () => undefined;
-  await rig.say("run-resume-requested", { run: run?.run, word: "did-not-happen" });
+  await rig.say("run-resume-requested", { run: run?.run, step: run?.step, word: "did-not-happen" });
   await rig.until("it is back", () => serves(box));
 });
 
@@ -58,12 +57,12 @@ test.each([
   ["is refused", new RefusedError("no")],
   ["is cancelled", busy],
 ])("a run that %s after its power-off is urgent, and offers power on", async (_, error) => {
-  const { box, cycle, refuseOn, rig, urgent } = await start();
+  const { box, refuseOn, rig, urgent } = await start();
   refuseOn(error);
-  const run = await cycle();
+  box.hang();
   await rig.until("it is off", () => box.did.off > 0);
   await rig.clock.sleep(minutes);
-  if (error === busy) await rig.say("run-cancel-requested", { run }, { actor: "bob" });
+  if (error === busy) await rig.say("run-cancel-requested", { run: (await rig.runsOf(machine))[0]?.run }, { actor: "bob" });
   await rig.clock.sleep(3 * minutes);
   const entries = await urgent();
   expect(entries.map(kindOfEntry)).toEqual([expect.stringMatching(/cut|quarantine/)]);

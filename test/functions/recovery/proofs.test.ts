@@ -32,7 +32,7 @@ test("a BMC that reads Off while the lease is renewed is reported, and frees no 
   expect(await lie()).toBeLessThan(120);
   await pass(180);
   expect(await problems()).toEqual(["normal unprotected"]);
-  await partition(200);
+  await partition(420);
   await pass(300);
   expect([box.did.taint, box.volumes, rig.world.violations()]).toEqual([0, ["pvc-db-0"], []]);
 });
@@ -55,7 +55,7 @@ test("until then, its next Off frees no volume", async () => {
   box.bmc.reads = undefined;
   await pass(300);
   box.bmc.reads = off;
-  await partition(200);
+  await partition(420);
   expect([box.did.cordon, box.did.taint]).toEqual([1, 0]);
 });
 
