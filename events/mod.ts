@@ -46,6 +46,7 @@ export { durationPattern, durationSpelling, humanDuration, isDuration, milliseco
 export type { DeviceErrorCode, Effect } from "./errors.ts";
 export {
   BusyError,
+  pauseAfterRefusal,
   DeniedError,
   DeviceError,
   effectOf,

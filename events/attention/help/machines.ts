@@ -52,7 +52,7 @@ export const machineHelp = {
       step("Check the data on the machine's volumes"),
       step("Verify its BMC address and identity", "lightsout doctor <machine>"),
       step("End the quarantine", "lightsout release <machine>"),
-      step("Run a drill to enable fast failover again", "lightsout drill <machine>"),
+      step("Run a drill, so that its BMC is trusted again", "lightsout drill <machine>"),
     ],
   },
   "old-etcd": {
@@ -132,7 +132,7 @@ export const machineHelp = {
   unprotected: {
     meaning: "The Node is Ready, but Lightsout could not recover the machine automatically if it failed now.",
     causes:
-      "Its identity or role differs from the inventory, its last drill is no longer valid, a restart budget is used up, its BMC keeps reporting a boot or other work, or a guard cannot read its data.",
+      "Its identity or role differs from the inventory, its last drill is no longer valid, a restart budget is used up, its BMC has reported a false Off or keeps reporting other work, or a guard cannot read its data.",
     steps: [
       step("Show the cause, and when a budget is available again", "lightsout why <machine>"),
       step("Find the mismatch", "lightsout doctor <machine>"),

@@ -85,7 +85,7 @@ describe("a request that changes the machine is sent once", () => {
   ] as const)("if %s", async (_, instead, effect) => {
     const { bmc, permit, power, writes } = await useRig();
     bmc.intercept = ({ call }) => (call === switches ? instead : undefined);
-    expect(await failure(power.off(permit("force-off"), "hard"))).toMatchObject({ effect });
+    expect(await failure(power.off(permit("force-off"), "hard"))).toMatchObject({ effect, ...(effect === "none" && { retryAfterMs: 0 }) });
     expect(writes()).toEqual([switches]);
   });
 

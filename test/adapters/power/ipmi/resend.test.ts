@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
+import { pauseAfterRefusal } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import type { Host } from "#test/lab/host.ts";
 import { isInSession, type Pass } from "./relay.ts";
@@ -149,6 +150,17 @@ describe("refusals", () => {
     const rig = await refusing(completion, 1);
     expect(await failure(rig.power.off(rig.permit("force-off"), "hard"))).toMatchObject({ code, effect });
     expect(controls(rig)).toBe(0);
+  });
+
+  it.each([
+    [0xc0, 0],
+    [0xd1, 0],
+    [0xd5, 0],
+    [0xc3, undefined],
+    [0xd4, undefined],
+  ])("tells the runtime whether the refusal %i is temporary and without effect", async (completion, pauseMs) => {
+    const rig = await refusing(completion, 1);
+    expect(pauseAfterRefusal(await failure(rig.power.off(rig.permit("force-off"), "hard")))).toBe(pauseMs);
   });
 });
 

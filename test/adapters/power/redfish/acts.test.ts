@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { effectOf, explain, GateClosedError, UnsupportedError } from "#events";
+import { effectOf, explain, GateClosedError, UnsupportedError, pauseAfterRefusal } from "#events";
 import type { Interception } from "#test/lab/redfish-bmc.ts";
 import type { BmcRequest } from "#test/lab/redfish-service.ts";
 import { createRig, type Rig, rejection, verdict } from "./rig.ts";
@@ -126,6 +126,17 @@ describe("one write", () => {
       expect(await verdict(rig.power().off(rig.permit("force-off"), "hard"))).toBe("LO_BMC_BUSY, none");
     },
   );
+
+  test.each([
+    [409, 7000],
+    [429, 7000],
+    [400, undefined],
+    [401, undefined],
+    [503, undefined],
+  ])("answered %i may be repeated after %s ms", async (status, pauseMs) => {
+    onReset({ status, headers: { "Retry-After": "7" } });
+    expect(pauseAfterRefusal(await rejection(rig.power().off(rig.permit("force-off"), "hard")))).toBe(pauseMs);
+  });
 
   test("is accepted if the BMC accepts it with a body that is not JSON", async () => {
     onReset({ status: 200, body: "<html>ok" });
