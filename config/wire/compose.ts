@@ -27,6 +27,7 @@ import { dumpStore } from "../backup/dump.ts";
 import { createSiteCodeLoader, type SiteCodeLoader } from "../isolation/loader.ts";
 import type { Listen } from "../schema/address.ts";
 import { writableByOthers } from "../schema/file-access.ts";
+import { siteSecrets } from "../schema/function-secrets.ts";
 import type { Config } from "../schema/schema.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
@@ -154,7 +155,8 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);
   const loadSiteCode = shared?.loadSiteCode ?? createSiteCodeLoader();
-  const siteCode = opened(await loadSiteCode(config, { store, clock, log, machineCount: () => config.machines.length }));
+  const { mask } = siteSecrets(config);
+  const siteCode = opened(await loadSiteCode(config, { store, clock, log, mask, machineCount: () => config.machines.length }));
   const functions = withBudgets(siteCode.functions, config);
 
   const cluster = opened(openCluster(config, { clock, inventory, log, text: options.kubeconfigText }));

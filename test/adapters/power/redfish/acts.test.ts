@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { effectOf, explain, GateClosedError, UnsupportedError, pauseAfterRefusal } from "#events";
+import { effectOf, explain, GateClosedError, pauseAfterRefusal, UnsupportedError } from "#events";
 import type { Interception } from "#test/lab/redfish-bmc.ts";
 import type { BmcRequest } from "#test/lab/redfish-service.ts";
 import { createRig, type Rig, rejection, verdict } from "./rig.ts";
