@@ -57,7 +57,10 @@ const cli = createCli({
   },
   async doctor(asked) {
     const { doctor } = await import("./doctor/doctor.ts");
-    return doctor({ ...asked, env: process.env, listen: process.env.LIGHTSOUT_LISTEN });
+    const [{ createResolver }, { systemClock }] = await Promise.all([import("#adapters/dns/resolver.ts"), import("#events")]);
+    // Without the saved addresses, which would hide a failure of DNS.
+    const resolver = createResolver({ clock: systemClock });
+    return doctor({ ...asked, resolver, env: process.env, listen: process.env.LIGHTSOUT_LISTEN }).finally(resolver.close);
   },
   async support(options) {
     const { writeBundle } = await import("./support/support.ts");

@@ -10,6 +10,8 @@ export interface ChatService<Address = unknown, Account = unknown> {
   readonly account?: z.ZodType<Account>;
   /** The same text for the same address. Two people cannot share one, because the address decides who has answered. */
   identify?(address: Address): string;
+  /** The URL of the server that gets the messages for an address. It may contain a secret. */
+  url(address: Address, account: Account): string;
   /** Loads the client. Connects to nothing. */
   open(options: ChatOptions<Address, Account>): Promise<Chat>;
 }

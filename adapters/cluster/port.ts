@@ -88,6 +88,8 @@ export interface Cluster {
    * say that the server's certificate is invalid by this host's clock. `undefined` if the server reports no time.
    */
   clockOffset?(signal?: AbortSignal): Promise<number | "not-yet-valid" | "expired" | undefined>;
+  /** The Services with addresses outside the cluster's own network; `undefined` without the permission to list them. */
+  services?(signal?: AbortSignal): Promise<readonly ServiceView[] | undefined>;
   /** Why Lightsout may not use the API; `undefined` if it may. Rejects if the API does not answer. */
   checkAccess?(signal?: AbortSignal): Promise<AccessFailure | undefined>;
   /** The control-plane parts that run on the machine (static pods, kube-proxy and the kubelet), with the version of each. */
@@ -408,3 +410,10 @@ const startupKeys =
   /\/agent-not-ready$|^(node\.cloudprovider\.kubernetes\.io\/uninitialized|node\.cluster\.x-k8s\.io\/uninitialized|node\.kubernetes\.io\/(not-ready|network-unavailable)|karpenter\.sh\/unregistered|cni\.istio\.io\/not-ready)$|^((startup|ignore)-taint\.cluster-autoscaler\.kubernetes\.io|readiness\.k8s\.io)\//;
 
 export const isStartupTaint = (key: string): boolean => startupKeys.test(key);
+
+/** A Service with the addresses of its load balancer and its external IPs. */
+export interface ServiceView {
+  readonly name: string;
+  readonly namespace: string;
+  readonly addresses: readonly string[];
+}

@@ -8,7 +8,7 @@ import { type ComposedConfig, composeMachineConfig, type InstallerImage, install
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
-import { createDuplicates } from "./duplicates.ts";
+import { createDuplicates, readVirtualAddresses } from "./duplicates.ts";
 import { effectsOf, sealsToTpm } from "./effects.ts";
 import {
   kubernetesComponents,
@@ -109,6 +109,7 @@ export function createMachineConfigs(
     versions: declarationOf,
     digests: createDigests(declarationOf),
     duplicates: createDuplicates(declarationOf),
+    virtualAddresses: (machine) => readVirtualAddresses(declarationOf(machine)),
     undeclared: (machine) => (["version", "base", "disk"] as const).filter((key) => declarationOf(machine)?.[key] === undefined),
     has(machine) {
       const declaration = declarationOf(machine);

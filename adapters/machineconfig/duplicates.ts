@@ -4,7 +4,7 @@ import { parseBase } from "./base.ts";
 import { applyPatch } from "./compose.ts";
 import { decodeDocuments } from "./decode.ts";
 import { parseUsersYaml } from "./foreign.ts";
-import { canonicalAddress, type OwnValues, ownValuesOf } from "./own-values.ts";
+import { canonicalAddress, type OwnValues, ownValuesOf, virtualAddressesOf } from "./own-values.ts";
 import type { Addressed } from "./port.ts";
 import { releaseOf } from "./release.ts";
 import { type ConfigProblem, error, warning } from "./rules/rule.ts";
@@ -132,6 +132,11 @@ function createReader(declarationOf: DeclarationOf, read: Read): (machine: strin
     known.set(key, values);
     return values;
   };
+}
+
+/** Implements `virtualAddresses` of the port. */
+export async function readVirtualAddresses(files: Files | undefined): Promise<string[]> {
+  return files ? virtualAddressesOf(await documentsOf(files, (file) => readText(file, "machineConfig").catch(() => ""))) : [];
 }
 
 /** The patched base. If that cannot be composed, as in a checkout without secrets, the documents of each readable file. */

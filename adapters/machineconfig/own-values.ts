@@ -77,3 +77,15 @@ export function ownValuesOf(documents: readonly unknown[]): OwnValues {
   });
   return { addresses, hostnames };
 }
+
+const virtualIpPath = /^machine\.network\.interfaces\.(vlans\.)?vip\.ip$|^(Layer2|HCloud)VIPConfig\/.*\.name$/;
+
+/** The virtual IPs that control planes share. */
+export function virtualAddressesOf(documents: readonly unknown[]): string[] {
+  const found: string[] = [];
+  mapScalars(documents, (text, path) => {
+    if (virtualIpPath.test(path)) found.push(text);
+    return text;
+  });
+  return found;
+}

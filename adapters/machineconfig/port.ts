@@ -23,6 +23,8 @@ export interface MachineConfigs {
   problems(machine: string): Promise<readonly ConfigProblem[]>;
   /** The addresses and host names that the asked machines share with any of `all`, by machine. It reads the files of all. */
   duplicates?(asked: readonly Addressed[], all: readonly Addressed[]): Promise<ReadonlyMap<string, readonly ConfigProblem[]>>;
+  /** The virtual IPs in the machine's files. Files that cannot be read have none. */
+  virtualAddresses?(machine: string): Promise<readonly string[]>;
   /** What an installation needs and the machine's declaration lacks. */
   undeclared?(machine: string): readonly ("version" | "base" | "disk")[];
   /** Differences between `running` and the declared configuration. Contains no secret. */

@@ -8,7 +8,7 @@ import {
   permissions,
 } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts";
-import type { NodeView } from "#adapters/cluster/port.ts";
+import type { NodeView, ServiceView } from "#adapters/cluster/port.ts";
 import { commandText, systemClock } from "#events";
 import { renewKubeconfig } from "../login-expiry.ts";
 import type { Config } from "../schema/schema.ts";
@@ -21,6 +21,8 @@ export interface ClusterSeen {
   /** No cluster is configured. */
   readonly absent?: true;
   readonly nodes?: readonly NodeView[];
+  /** Absent if they cannot be listed. */
+  readonly services?: readonly ServiceView[] | undefined;
   /** The time of the API server, or of this host if the server did not report it. */
   readonly now: number;
 }
@@ -91,7 +93,9 @@ async function inspect(
   if ("error" in nodes) return { findings: [login, ...api, rights, broken("Nodes", nodes.error)], now };
   const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, options.withinMs)] : [];
   const checks = await checkRightsOfChecks(config, cluster, options.withinMs);
-  return { findings: [login, ...api, rights, ...checks, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
+  const listing = await tryWithin(options.withinMs, async (signal) => cluster.services?.(signal));
+  const services = "found" in listing ? listing.found : undefined;
+  return { findings: [login, ...api, rights, ...checks, ...policy, describeNodes(nodes.found)], nodes: nodes.found, services, now };
 }
 
 async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Promise<Finding> {
@@ -122,6 +126,8 @@ async function checkPermissions(
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
     longhornDisks: hasLonghorn && ["auto", "longhorn"].includes(storage.replicated),
+    // The check of dependencies says what it could not compare.
+    services: false,
     approving: serving === "approve",
     gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,

@@ -1,4 +1,5 @@
 import type { Check } from "#adapters/cli/mod.ts";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { type Inventory, isIn } from "#adapters/inventory/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
@@ -6,6 +7,7 @@ import { forEachConcurrently, LightsoutError, systemClock } from "#events";
 import { packageFolder } from "../package-folder.ts";
 import type { Config } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
+import { noResolver } from "../wire/endpoints.ts";
 import { machinesOf, patienceOf } from "../wire/machines.ts";
 import { addressesOf, createOs } from "../wire/os.ts";
 import { createMains, createPowers } from "../wire/powers.ts";
@@ -18,6 +20,7 @@ import type { BmcContext } from "./certificate.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
+import { checkDependencies } from "./dependencies.ts";
 import { checkEtcd } from "./etcd.ts";
 import { checkMains } from "./mains.ts";
 import { checkMqtt } from "./mqtt.ts";
@@ -50,6 +53,8 @@ export interface DoctorOptions {
   readonly listen?: string | undefined;
   /** Where Talos answers, if not on its usual port. */
   readonly osAddress?: (machine: string) => ProbeAddress | undefined;
+  /** Resolves names for the check of dependencies. Default: only IP addresses are compared. */
+  readonly resolver?: Resolver;
   /** The timeout of each step of a check, in milliseconds. Default 30 000. */
   readonly withinMs?: number;
   readonly now?: () => number;
@@ -69,7 +74,7 @@ const host: readonly Finding[] = [
  * not use what a running Lightsout has seen: that says nothing about the passwords and certificates in this file.
  */
 export async function doctor(options: DoctorOptions): Promise<readonly Check[]> {
-  const { env, listen, withinMs = 30_000, now = () => systemClock.now() } = options;
+  const { env, listen, resolver = noResolver(), withinMs = 30_000, now = () => systemClock.now() } = options;
   const of = (subject: string, found: readonly Finding[]): readonly Check[] => found.map((finding) => ({ subject, ...finding }));
   const read = readConfig(options.config, env);
   if ("checks" in read) return [...read.checks, ...of("this host", host)];
@@ -103,6 +108,10 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
+      ...of(
+        "dependencies",
+        await findings("addresses", withinMs, (signal) => checkDependencies(config, { cluster, inventory, resolver }, signal)),
+      ),
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),

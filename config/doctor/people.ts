@@ -58,6 +58,6 @@ function judgeHeartbeat(config: Config, mayAct: boolean): Finding[] {
   }
   const url = URL.parse(heartbeat.reveal());
   return url && /^https?:$/.test(url.protocol) && !url.username && !url.password
-    ? [ok("heartbeat", `sent to ${url.host}`)]
+    ? [ok("heartbeat", `the URL at ${url.host} is valid, and was not called`)]
     : [failure("heartbeat", "notify.heartbeat must be a URL without credentials", "Copy the push URL from your monitor")];
 }

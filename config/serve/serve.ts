@@ -1,12 +1,14 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { machineTable } from "#adapters/cli/mod.ts";
+import { installResolver } from "#adapters/dns/install.ts";
 import { createPause, explain, LightsoutError, listed, type RuntimeLog, systemClock, type Trust, withinOr } from "#events";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { trustedNow } from "#functions/operator/machine-state.ts";
 import type { Crashes, Lightsout } from "../wire/compose.ts";
 import { createFailureNotice } from "./failure-notice.ts";
 import { type Serving, startServing } from "./live-reload.ts";
+import { openResolver } from "./saved-addresses.ts";
 import { loadForStart } from "./start.ts";
 import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from "./watch-config.ts";
 
@@ -31,6 +33,8 @@ export async function serve(options: {
       hint: "Create one with lightsout init, or specify another file with --config. To try Lightsout on simulated machines: lightsout demo",
     });
   }
+  const resolver = openResolver(options.config, process.env);
+  installResolver(resolver);
   const stopping = stopSignal();
   const read: FileVersions = new Map();
   // The API answers a moment before the files are watched.
@@ -38,7 +42,7 @@ export async function serve(options: {
   const reload = async (why: string) => (await watching.promise).reload(why);
   const start = async (crashes?: Crashes): Promise<Serving> => {
     const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-    return startServing(first, { log, listen, drills: true, choose, reload, crashes });
+    return startServing(first, { log, listen, drills: true, choose, reload, crashes, resolver });
   };
   const stop = new AbortController();
   void stopping.then(() => stop.abort());
@@ -63,6 +67,7 @@ export async function serve(options: {
   out("stopping after the actions in progress");
   await stopFollowing();
   await serving.close();
+  resolver.close();
   // Everything is stored by now. A connection that opened during the stop, or a timer of a site's function, must not keep the process.
   setTimeout(() => {
     log.note("warn", `exiting with these resources still open: ${listed(process.getActiveResourcesInfo())}`);

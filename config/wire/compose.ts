@@ -1,6 +1,7 @@
 import { createRequire } from "node:module";
 import { createKubeconfigFile } from "#adapters/cluster/kubeconfig-file.ts";
 import { createCni } from "#adapters/cni/mod.ts";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { checkOpen, createApp, createListeners, createSessions, type Listeners } from "#adapters/http/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
@@ -35,6 +36,7 @@ import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
+import { noResolver } from "./endpoints.ts";
 import { withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName } from "./ingress.ts";
@@ -113,6 +115,8 @@ export interface ComposeOptions {
   /** Default: a store and listeners of its own. */
   readonly shared?: SharedResources;
   readonly crashes?: Crashes | undefined;
+  /** The resolver that this process uses. Default: names are not watched, and only IP addresses are compared with the cluster's. */
+  readonly resolver?: Resolver;
 }
 
 /** Creates and connects all parts for one configuration. This is the only place that knows every part. */
@@ -144,7 +148,7 @@ type Interfaces = Awaited<ReturnType<typeof openInterfaces>>;
 
 /** Opens the store and the adapters, and creates the worker over them. The worker is not started. */
 async function openParts(config: Config, options: ComposeOptions, { opened }: Stops) {
-  const { clock = systemClock, drills = false, log, shared } = options;
+  const { clock = systemClock, drills = false, log, resolver = noResolver(), shared } = options;
   const { site } = config;
   const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
@@ -188,7 +192,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     },
   });
   if (clock !== systemClock) allowForRealTimeouts(siteWorker.worker.runtime);
-  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot, siteCode };
+  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot, siteCode, resolver };
 }
 
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
@@ -265,6 +269,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
     guardsOver: guardsForViews({ guardsOver: parts.guardsOver, stopFile: parts.stopped }),
     bmcs: powers,
+    resolver: parts.resolver,
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
     notifier,

@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { kubeletCertificatesController } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { signOnController } from "#adapters/http/sign-on/controller.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import { armsController } from "#adapters/netboot/mod.ts";
@@ -33,6 +34,8 @@ import { consolesController } from "#functions/crashes/console-recorder.ts";
 import { crashesController } from "#functions/crashes/controller.ts";
 import { createRecentOutput } from "#functions/crashes/recent-output.ts";
 import type { Ports } from "#functions/define.ts";
+import { dependenciesController } from "#functions/dependencies/controller.ts";
+import { hostsOf } from "#functions/dependencies/survey.ts";
 import { diagnosisController } from "#functions/diagnosis/controller.ts";
 import { findSick } from "#functions/diagnosis/problems.ts";
 import { driftController } from "#functions/drift/controller.ts";
@@ -44,6 +47,7 @@ import { gpusController } from "#functions/gpus/controller.ts";
 import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { clockController, expiryController } from "#functions/host/clock.ts";
+import { dnsController } from "#functions/host/dns.ts";
 import { storeController } from "#functions/host/store.ts";
 import { outagesController } from "#functions/outages/controller.ts";
 import { outagePatternsController } from "#functions/outages/patterns-controller.ts";
@@ -67,6 +71,7 @@ import { functionProblems } from "#functions/supervision/problems.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { attestationsController } from "./attested.ts";
+import { endpointsOf } from "./endpoints.ts";
 import type { NatsControllers } from "./nats.ts";
 import { stormLimits } from "./policy.ts";
 import type { OpenPowers } from "./powers.ts";
@@ -80,6 +85,8 @@ interface WatcherOptions {
   readonly arms: Arms | undefined;
   /** What functions may not ask of a BMC. */
   readonly bmcs?: Pick<OpenPowers, "about" | "consoleOf">;
+  /** Absent if the devices are not reached over a network. */
+  readonly resolver?: Resolver;
   readonly watchesCluster: boolean;
   readonly watchesTalos: boolean;
   /** Intervals that override the defaults. */
@@ -112,7 +119,7 @@ interface Listed {
 
 /** The controllers of a configuration. They start in this order, and stop in the reverse. */
 async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher, shared: SharedWatch): Promise<Listed[]> {
-  const { arms, intervalsMs, notifier, ports, watchesCluster, watchesTalos, worker } = options;
+  const { arms, intervalsMs, notifier, ports, resolver, watchesCluster, watchesTalos, worker } = options;
   const { accept, runs, runtime } = worker;
   const { clock, site } = runtime;
   const { configs, inventory, talos } = ports;
@@ -144,9 +151,11 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   const bmcTime = (machine: string, signal: AbortSignal): Promise<number | undefined> =>
     withLowPriority(async () => (await options.bmcs?.about(machine, signal))?.clock);
   const schedules = [...schedulesOf(config), ...functionSchedules(runtime.specs)];
+  const needed = resolver && { endpoints: endpointsOf(config), resolver, inventory, configs };
   return [
     { controller: storeController(runtime, hostname()), outlivesWorker: true },
     { controller: ports.cluster.clockOffset && clockController(runtime, ports.cluster, hostname()), outlivesWorker: true },
+    { controller: needed && dnsController(runtime, needed.resolver, hostsOf(needed), hostname()), outlivesWorker: true },
     { controller: options.nats?.feed, outlivesWorker: true },
     { controller: expiryController(runtime) },
     { controller: notifier, source: "notify", outlivesWorker: true },
@@ -196,6 +205,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
     { controller: driftController(worker, ports, drift), source: driftSource, isDerived: true },
     { controller: accessController(runtime, ports, hostname()) },
+    { controller: watchesCluster && needed && dependenciesController(runtime, ports.cluster, needed), source: "dependencies" },
     { controller: readinessController({ runtime, runs, ports, guardsOver: options.guardsOver }, intervalsMs?.power) },
     { controller: arms && armsController({ arms, runtime, runs }) },
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },

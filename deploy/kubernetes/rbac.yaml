@@ -28,6 +28,8 @@ rules:
   - { apiGroups: [longhorn.io], resources: [nodes], verbs: [list] }
   # To find GPUs that the DRA driver has tainted. Needed only for machines with GPUs.
   - { apiGroups: [resource.k8s.io], resources: [resourceslices], verbs: [list, watch] }
+  # To detect that Lightsout depends on a service in this cluster. Optional.
+  - { apiGroups: [""], resources: [services], verbs: [list] }
   # To find kubelets that are waiting for a serving certificate.
   - { apiGroups: [certificates.k8s.io], resources: [certificatesigningrequests], verbs: [list] }
 ---

@@ -164,6 +164,8 @@ const kinds = {
   "unreadable-event": {},
   "store-space": {},
   clock: { explains: ["cluster"] },
+  dns: {},
+  dependency: {},
   certificate: {},
   configuration: {},
   workers: {},

@@ -16,5 +16,6 @@ export const alertmanager = chatService({
       params: { fix: "Set either token, or user and password" },
     })
     .describe("URL of an Alertmanager that gets each message as the alert LightsoutAttention."),
+  url: ({ url }) => url,
   open: async (options) => (await import("./chat.ts")).createAlertmanager(options),
 });

@@ -12,5 +12,6 @@ export const discord = chatService({
     api: apiUrl("https://discord.com/api"),
   }).describe("Reference to the token of a Discord bot."),
   identify: (id) => id,
+  url: (_, { api }) => api,
   open: async (options) => (await import("./chat.ts")).createDiscord(options),
 });

@@ -10,5 +10,6 @@ export const ntfy = chatService({
     // A file can be checked without its secrets. Their placeholders are all alike, but are not the same topic.
     return topics ? `${topics.base}/${topics.answers}` : randomUUID();
   },
+  url: ({ url }) => url.reveal(),
   open: async (options) => (await import("./chat.ts")).createNtfy(options),
 });

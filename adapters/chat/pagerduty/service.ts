@@ -8,5 +8,6 @@ export const pagerduty = chatService({
     key: secret.describe("Reference to the integration key."),
     api: apiUrl("https://events.pagerduty.com"),
   }).describe("Reference to the key of a PagerDuty integration of the type Events API v2."),
+  url: ({ api }) => api,
   open: async (options) => (await import("./chat.ts")).createPagerDuty(options),
 });

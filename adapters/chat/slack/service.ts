@@ -14,5 +14,6 @@ export const slack = chatService({
     api: apiUrl("https://slack.com/api"),
   }).describe("The two tokens of a Slack app, as { app, bot }."),
   identify: (id) => id,
+  url: (_, { api }) => api,
   open: async (options) => (await import("./chat.ts")).createSlack(options),
 });

@@ -13,5 +13,6 @@ export const telegram = chatService({
     ca,
   }).describe("Reference to the token of a Telegram bot, from @BotFather."),
   identify: (id) => id,
+  url: (_, { api }) => api,
   open: async (options) => (await import("./chat.ts")).createTelegram(options),
 });

@@ -9,5 +9,6 @@ export const webhook = chatService({
     secret: secret.describe("Reference to the secret that signs them."),
     ca,
   }).describe("A URL that gets each message as signed JSON."),
+  url: ({ url }) => url.reveal(),
   open: async (options) => (await import("./chat.ts")).createWebhook(options),
 });

@@ -24,6 +24,7 @@ import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
+import { readServices } from "./services.ts";
 import { settleNode } from "./settle.ts";
 import { removeTerminatingPods, taintOutOfService, untaintOutOfService } from "./taint.ts";
 import { nodeView, writersOf } from "./view.ts";
@@ -134,6 +135,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),
     apply: (manifests, signal) => applyManifests(client, clock, manifests, signal),
     version: (signal) => readVersion(client, signal),
+    services: (signal) => readServices(client, signal),
     checkAccess: (signal) => checkAccess(client, signal),
     clockOffset: (signal) => readClockOffset(client, clock, signal),
     components: (machine, signal) => readComponents(access, machine, signal),

@@ -14,7 +14,17 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "longhornNodes" | "longhornDisks" | "gpus";
+  readonly only?:
+    | "ceph"
+    | "longhorn"
+    | "approving"
+    | "scale"
+    | "volumes"
+    | "podEvents"
+    | "longhornNodes"
+    | "longhornDisks"
+    | "gpus"
+    | "services";
 }
 
 const ofScaling: readonly Permission["only"][] = ["scale", "volumes", "podEvents", "longhornNodes"];
@@ -38,6 +48,7 @@ export const permissions: readonly Permission[] = [
   ...all("", ["events"], ["create"], { namespace: "default" }),
   ...all("coordination.k8s.io", ["leases"], ["get", "list", "watch"], { namespace: "kube-node-lease" }),
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
+  ...all("", ["services"], ["list"], { only: "services" }),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
   ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornDisks" }),

@@ -1,9 +1,9 @@
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIP } from "node:net";
 import type { Clock } from "#events";
+import { lookupHost } from "../../dns/install.ts";
 import { type After, createDeadlines } from "./deadlines.ts";
 import { consoleIdOf, decodePacket, type Packet } from "./packet.ts";
 
@@ -92,7 +92,7 @@ export function createIpmiTransport({ clock }: { clock: Clock }): IpmiTransport 
     async resolve(host, port) {
       const literal = isIP(host);
       if (literal !== 0) return { ip: host, family: literal === 6 ? 6 : 4, port };
-      const { address, family } = await lookup(host);
+      const { address, family } = await lookupHost(host);
       return { ip: address, family: family === 6 ? 6 : 4, port };
     },
     async open(address, ownPort = false) {

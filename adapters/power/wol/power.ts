@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { admit, DeviceError, explain, type Permit, UnsupportedError } from "#events";
+import { lookupHost } from "../../dns/install.ts";
 import type { Life } from "../driver.ts";
 import type { BmcCheck, Capability, Power, PowerStatus, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
@@ -78,7 +78,7 @@ async function wake({ address, machine, macs, port, secureOn }: WolOptions, perm
       hint: "Set bmc.address to the broadcast address of a network that this host is in",
     });
   };
-  const to = await lookup(address).catch(failed);
+  const to = await lookupHost(address).catch(failed);
   const socket = createSocket(to.family === 6 ? "udp6" : "udp4");
   const send = (packet: Buffer) =>
     new Promise<void>((sent, reject) => socket.send(packet, port, to.address, (error) => (error ? reject(error) : sent())));

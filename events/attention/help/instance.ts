@@ -18,7 +18,8 @@ export const instanceHelp = {
     ],
   },
   "function-fault": {
-    meaning: "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    meaning:
+      "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
     causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
     steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
   },
@@ -108,6 +109,20 @@ export const instanceHelp = {
       step("Create a talosconfig, using one that still works", "talosctl -n <address> config new <file> --roles os:admin"),
       step("Replace the file set in talos.talosconfig, then test it", "lightsout doctor"),
     ],
+  },
+  dns: {
+    meaning: "Lightsout's host cannot resolve the name of a BMC, a chat service or another server. Lightsout uses its last known address.",
+    causes: "A DNS server is down, perhaps together with the cluster, or a record was removed.",
+    steps: [
+      step("See which names fail", "lightsout doctor"),
+      step("Restore the DNS server or the record. Lightsout continues without a restart"),
+    ],
+    notes: ["Certificates are still verified against the name, and a machine's identity is still checked before every action."],
+  },
+  dependency: {
+    meaning: "A server that Lightsout needs has an address of the cluster that it manages, so the server can fail with that cluster.",
+    causes: "Home Assistant, a chat service, a monitor, DNS, NATS or S3 runs in the cluster, or is reached through its ingress.",
+    steps: [step("See what would fail", "lightsout doctor"), step("Move the server out of the cluster")],
   },
   clock: {
     meaning: "The clock of Lightsout's host is over 2 minutes off from the Kubernetes API server, or outside its certificate's validity.",

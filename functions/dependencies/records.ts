@@ -1,0 +1,22 @@
+import type { FleetPicture, RuntimeContext } from "#events";
+import type { Dependency } from "./rules/find.ts";
+
+type Instance = Pick<RuntimeContext, "picture">;
+
+/** By instance, because each resolves names on its own host. Not a field of `RuntimeContext`, because that type is public. */
+const byInstance = new WeakMap<FleetPicture, ReadonlyMap<string, readonly Dependency[]>>();
+
+/** Keeps the last dependencies in memory for the prediction of readiness. */
+export function keepDependencies({ picture }: Instance, dependencies: readonly Dependency[]): void {
+  const byMachine = new Map<string, Dependency[]>();
+  for (const dependency of dependencies)
+    for (const machine of dependency.selfSwitched) byMachine.set(machine, [...(byMachine.get(machine) ?? []), dependency]);
+  byInstance.set(picture, byMachine);
+}
+
+/** The server that switches a machine's outlets or BMC, if the machine may run that server itself. */
+export const selfSwitchedBy = ({ picture }: Instance, machine: string, role: "outlet" | "bmc"): Dependency | undefined =>
+  byInstance
+    .get(picture)
+    ?.get(machine)
+    ?.find((dependency) => dependency.role === role);

@@ -1,0 +1,56 @@
+import type { Resolver } from "#adapters/dns/port.ts";
+import { type Controller, encodeToken, lightsout, listed, type Problem, problemId, type RuntimeContext } from "#events";
+
+/** A DNS server that restarts notifies nobody: only this many failed rounds in a row are a problem. */
+const minRounds = 3;
+const minuteMs = 60_000;
+
+/**
+ * Resolves the names that Lightsout needs ahead of time, because a chat may not be contacted before the emergency. Saves their addresses,
+ * and reports lookups that keep failing.
+ */
+export function dnsController(
+  { localProblems, picture }: Pick<RuntimeContext, "localProblems" | "picture">,
+  resolver: Resolver,
+  names: readonly string[],
+  host: string,
+): Controller {
+  let current: readonly Problem[] = [];
+  let rounds = 0;
+  localProblems.report("dns", () => current);
+  /** A problem that was listed before a reload or restart needs no new confirmation. */
+  const wasListed = async (problem: Problem): Promise<boolean> => (await picture.records("attention")).has(encodeToken(problemId(problem)));
+  return {
+    name: "dns",
+    task: "save the addresses that it needs while DNS is down",
+    runsOn: "all",
+    // At 10,000 names, every five minutes.
+    everyMs: minuteMs * Math.min(5, Math.max(1, names.length / 2000)),
+    async reconcile({ signal }): Promise<number | undefined> {
+      await resolver.refresh(names, signal);
+      if (!resolver.save()) throw new Error("neither the state folder nor the temporary folder can be written");
+      const problem = dnsProblem(resolver, names, host);
+      rounds = problem ? rounds + 1 : 0;
+      current = problem && (rounds >= minRounds || (await wasListed(problem))) ? [problem] : [];
+      return problem && minuteMs;
+    },
+  };
+}
+
+function dnsProblem({ failureOf, known }: Resolver, names: readonly string[], host: string): Problem | undefined {
+  // A name that has never existed is a typo, which its BMC or chat reports.
+  const failing = names.filter((name) => failureOf(name) !== undefined && (failureOf(name) !== "ENOTFOUND" || known(name).length > 0));
+  if (failing.length === 0) return undefined;
+  const unknown = failing.filter((name) => known(name).length === 0);
+  const effect = unknown.length === 0 ? "Lightsout uses the last known addresses" : `no address is known for ${listed(unknown)}`;
+  return {
+    kind: "dns",
+    subject: host,
+    severity: "normal",
+    machines: [],
+    what: `DNS lookups fail on ${host}: ${effect}`,
+    why: `Cannot resolve ${listed(failing)} (${[...new Set(failing.map(failureOf))].join(", ")})`,
+    hands: `Check the DNS servers of ${host}, and their records for these names`,
+    commands: [lightsout("doctor")],
+  };
+}
