@@ -1,5 +1,5 @@
 export type { ActCode } from "./act-code.ts";
-export { acceptableProblems, type DescribeFaults, type Fault } from "./attention/acceptances.ts";
+export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./attention/acceptances.ts";
 export { byHand } from "./attention/advice.ts";
 export { type Action, type Command, commandText, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";

@@ -2,7 +2,7 @@ import type { Resolver } from "#adapters/dns/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { listed } from "#events";
-import { dependencyProblem } from "#functions/dependencies/problems.ts";
+import { describeDependency } from "#functions/dependencies/problems.ts";
 import { exposedBy, hostsOf, surveyDependencies } from "#functions/dependencies/survey.ts";
 import type { Config } from "../schema/schema.ts";
 import { endpointsOf } from "../wire/endpoints.ts";
@@ -22,7 +22,7 @@ export async function checkDependencies(
   await resolver.refresh(hosts, signal);
   const dependencies = await surveyDependencies(sources, { nodes: cluster.nodes ?? [], services: cluster.services ?? [] });
   const found = dependencies.map((dependency) => {
-    const { hands = "", what, why } = dependencyProblem(dependency, exposedBy(dependency, inventory));
+    const { hands = "", what, why } = describeDependency(dependency, exposedBy(dependency, inventory));
     return warning(dependency.role, `${what}. ${why}`, hands);
   });
   const unresolved = hosts.filter((host) => resolver.failureOf(host) !== undefined);

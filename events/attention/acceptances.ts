@@ -95,6 +95,12 @@ async function keepOnly(store: EventStore, kind: string, keeps: (acceptance: Acc
   });
 }
 
+/** Returns a function that says whether a fault of this kind is accepted. */
+export async function readAccepted(picture: RuntimeContext["picture"], kind: ProblemKind): Promise<(fault: Fault) => boolean> {
+  const acceptances = byFault((await recordOf(kind).inPicture(picture)) ?? []);
+  return ({ key, machine, subject }) => acceptances.has(faultId(problemId({ kind, subject }), key, machine));
+}
+
 /**
  * Turns faults into problems that people can accept: for each subject, one problem with the open faults, and news with the accepted ones.
  *

@@ -1,24 +1,31 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
-import { type Controller, filterAsync, ignoreDeviceFailure, type Problem, type RuntimeContext } from "#events";
+import { acceptableProblems, type Controller, type Fault, filterAsync, ignoreDeviceFailure, type Problem, type RuntimeContext } from "#events";
 import { trustNow } from "../fleet/restrictions.ts";
-import { dependencyProblem } from "./problems.ts";
-import { keepDependencies } from "./records.ts";
+import { describeDependency } from "./problems.ts";
+import { faultOf, keepDependencies, subjectOf } from "./records.ts";
 import type { ClusterAddresses, Dependency } from "./rules/find.ts";
 import { type DependencySources, exposedBy, hostsOf, surveyDependencies } from "./survey.ts";
 
 const everyMs = 5 * 60_000;
 const retryMs = 30_000;
 
+type DependencyFault = Fault & { readonly dependency: Dependency };
+
+function describe(faults: readonly [DependencyFault, ...DependencyFault[]]): Omit<Problem, "kind" | "subject"> {
+  const unprotected = faults.flatMap(({ machine }) => machine ?? []);
+  return describeDependency(faults[0].dependency, unprotected);
+}
+
 /** Reports the servers that Lightsout needs and that run in the cluster that it manages. */
 export function dependenciesController(
-  runtime: Pick<RuntimeContext, "clock" | "picture" | "settings">,
+  runtime: Pick<RuntimeContext, "picture" | "settings" | "store">,
   cluster: Pick<Cluster, "nodes" | "seen" | "services">,
   sources: DependencySources,
 ): Controller {
   const { inventory, resolver } = sources;
   /** Kept while the API is down, which is when the dependencies matter. */
   let seen: Pick<ClusterAddresses, "nodes" | "services"> | undefined;
-  let dependencies: readonly Dependency[] | undefined;
+  let faults: readonly DependencyFault[] | undefined;
 
   async function readCluster(signal: AbortSignal): Promise<typeof seen> {
     const picture = cluster.seen();
@@ -26,9 +33,12 @@ export function dependenciesController(
     return { nodes, services: (await cluster.services?.(signal)) ?? [] };
   }
 
-  async function problemOf(dependency: Dependency): Promise<Problem> {
+  async function faultsOf(dependency: Dependency): Promise<DependencyFault[]> {
     const mayAct = async (machine: string): Promise<boolean> => (await trustNow(machine, runtime.settings, inventory)).set !== "observe";
-    return dependencyProblem(dependency, await filterAsync(exposedBy(dependency, inventory), mayAct));
+    const unprotected = await filterAsync(exposedBy(dependency, inventory), mayAct);
+    if (unprotected.length > 0) return unprotected.map((machine) => ({ ...faultOf(dependency, machine), dependency }));
+    // If accepted news becomes a fault, because the last alternative has gone, the acceptance ends.
+    return [{ subject: subjectOf(dependency), key: describeDependency(dependency, []).severity, dependency }];
   }
 
   return {
@@ -43,9 +53,9 @@ export function dependenciesController(
       const found = await surveyDependencies(sources, seen ?? { nodes: [], services: [] });
       keepDependencies(runtime, found);
       // After a start without the API, the problems that are listed stay.
-      if (seen) dependencies = found;
+      if (seen) faults = (await Promise.all(found.map(faultsOf))).flat();
       return read ? undefined : retryMs;
     },
-    problems: async () => dependencies && Promise.all(dependencies.map(problemOf)),
+    problems: async () => faults && acceptableProblems(runtime, "dependency", faults, describe),
   };
 }

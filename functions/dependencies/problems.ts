@@ -41,15 +41,12 @@ const wordings: Readonly<Record<Role, Wording>> = {
   "sign-on": { name: "sign-on provider", fails: "only tokens can log in", fix: "Keep an admin token for emergencies" },
 };
 
-/** The subject of a dependency's problem. */
-export const subjectOf = ({ location, role }: Dependency): string => `${role}-${location.id}`;
-
 /**
  * Says what would fail. It is a fault only if a recovery, the urgent message or a restore would fail; anything else is news.
  *
  * @param unprotected the machines that Lightsout should recover, and cannot because of this dependency
  */
-export function dependencyProblem(dependency: Dependency, unprotected: readonly string[]): Problem {
+export function describeDependency(dependency: Dependency, unprotected: readonly string[]): Omit<Problem, "kind" | "subject"> {
   const { endpoints, hasAlternative, location, role } = dependency;
   const { fails, fix, isEssential, name } = wordings[role];
   const isLastChat = role === "chat" && !hasAlternative && endpoints.some(({ isUrgent }) => isUrgent);
@@ -61,8 +58,6 @@ export function dependencyProblem(dependency: Dependency, unprotected: readonly 
     return hasAlternative && role !== "chat" ? "if the cluster fails, only the other servers remain" : `if the cluster fails, ${fails}`;
   };
   return {
-    kind: "dependency",
-    subject: subjectOf(dependency),
     severity: isFault ? "normal" : "news",
     machines: unprotected,
     what: `The ${name} at ${hosts} runs in the cluster: ${consequence()}`,

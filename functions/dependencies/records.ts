@@ -1,4 +1,4 @@
-import type { FleetPicture, RuntimeContext } from "#events";
+import type { Fault, FleetPicture, RuntimeContext } from "#events";
 import type { Dependency } from "./rules/find.ts";
 
 type Instance = Pick<RuntimeContext, "picture">;
@@ -20,3 +20,9 @@ export const selfSwitchedBy = ({ picture }: Instance, machine: string, role: "ou
     .get(picture)
     ?.get(machine)
     ?.find((dependency) => dependency.role === role);
+
+/** The subject of a dependency's problem. */
+export const subjectOf = ({ location, role }: Dependency): string => `${role}-${location.id}`;
+
+/** What a person accepts for a machine that a dependency leaves unprotected. */
+export const faultOf = (dependency: Dependency, machine: string): Fault => ({ subject: subjectOf(dependency), machine, key: "unprotected" });

@@ -79,6 +79,12 @@ function statusLines({
     ),
     ...section("Problems", open, "lightsout attention", (entry) => attentionLines(entry, now)),
     ...section(
+      "Dependencies on the cluster",
+      problems.filter(({ kind, severity }) => kind === "dependency" && severity === "news"),
+      "lightsout attention",
+      ({ what }) => what,
+    ),
+    ...section(
       "If a machine hung now",
       unprotected,
       "lightsout machines",
