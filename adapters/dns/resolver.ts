@@ -34,6 +34,8 @@ interface Entry {
 
 /** How long a connection waits for DNS if it could use the last address. */
 const slowMs = 500;
+/** The system's usual timeout for one DNS server. */
+const timeoutMs = 5000;
 const refreshMs = 15_000;
 const keepDays = 30;
 const dayMs = 86_400_000;
@@ -93,7 +95,7 @@ export function createResolver({ clock, lookup = askSystem, saved, servers = rea
       if (entry.addresses.length > 0) {
         // "No such name" counts as a failure too: that is a public server's answer when the one for local names is down.
         const asked = askAgain(name, entry);
-        if (!lanes.repeated.isSlow()) await withinOr(clock, slowMs, asked, undefined);
+        if (lanes.repeated.delayMs() < slowMs) await withinOr(clock, slowMs, asked, undefined);
       } else if (!entry.error) await lanes.first.add(name, () => ask(name, entry));
       else await withinOr(clock, refreshMs, askAgain(name, entry), undefined);
       if (entry.addresses.length > 0) return entry.addresses;
@@ -109,7 +111,7 @@ export function createResolver({ clock, lookup = askSystem, saved, servers = rea
     failureOf(name) {
       const error = entries.get(name)?.error;
       if (error) return error.code ?? "EAI_FAIL";
-      return lanes.repeated.has(name) && lanes.repeated.isSlow() ? "ETIMEOUT" : undefined;
+      return lanes.repeated.has(name) && lanes.repeated.delayMs() >= timeoutMs ? "ETIMEOUT" : undefined;
     },
     close() {
       for (const lane of Object.values(lanes)) lane.clear();
@@ -127,23 +129,23 @@ interface Lane {
   /** Resolves when `work` has ended. A name that is in the lane already shares that lookup. */
   add(name: string, work: () => Promise<void>): Promise<void>;
   has(name: string): boolean;
-  /** Whether the current lookup is slow, or the one before it was. */
-  isSlow(): boolean;
+  /** How long the current lookup or the one before it has taken, whichever is longer. */
+  delayMs(): number;
   clear(): void;
 }
 
 function createLane(clock: Clock): Lane {
   const jobs = new Map<string, PromiseWithResolvers<void> & { readonly work: () => Promise<void> }>();
   let startedAt: number | undefined;
-  let wasSlow = false;
-  const isOverdue = (): boolean => startedAt !== undefined && clock.mono() - startedAt >= slowMs;
+  let lastMs = 0;
+  const currentMs = (): number => (startedAt === undefined ? 0 : clock.mono() - startedAt);
 
   async function run(): Promise<void> {
     // The iterator of a map also visits the entries that are added meanwhile.
     for (const [name, { resolve, work }] of jobs) {
       startedAt = clock.mono();
       await work();
-      wasSlow = isOverdue();
+      lastMs = currentMs();
       jobs.delete(name);
       resolve();
     }
@@ -158,7 +160,7 @@ function createLane(clock: Clock): Lane {
       return job.promise;
     },
     has: (name) => jobs.has(name),
-    isSlow: () => wasSlow || isOverdue(),
+    delayMs: () => Math.max(lastMs, currentMs()),
     clear() {
       for (const { resolve } of jobs.values()) resolve();
       jobs.clear();

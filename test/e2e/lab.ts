@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import type { TestContext } from "vitest";
 import { parse, stringify } from "yaml";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { createDocument } from "#adapters/http/openapi/document.ts";
 import { routes } from "#adapters/http/routes/mod.ts";
 import type { Question } from "#adapters/operator/port.ts";
@@ -85,14 +86,16 @@ export async function startScene(
     env?: Record<string, string>;
     log?: RuntimeLog;
     watch?: boolean;
+    /** Called at every start. */
+    resolver?: (folder: string) => Resolver;
     /** Changes the rack before Lightsout starts. */
-    prepare?: (rack: Rack) => void;
+    prepare?: (rack: Rack) => unknown;
   } = {},
 ): Promise<Scene> {
   const { machines = smallRack("dell"), store, change, env = {}, watch = true } = options;
   const folder = memoryFolder("lightsout-e2e-");
   const rack = await createRack({ machines, scale: options.scale ?? scale, lostAfterMs: 25_000 });
-  options.prepare?.(rack);
+  await options.prepare?.(rack);
   const told: string[] = [];
   const log: RuntimeLog = {
     fact(name, fact) {
@@ -112,7 +115,8 @@ export async function startScene(
     return parseConfig(text, { file: "lightsout.yaml", folder, env: { ...rack.env, ...env, ...more } });
   };
   const config = configured();
-  const open = () => startServing(config, { log, clock: rack.clock, osAddress: rack.osAddress, kubeconfigText: rack.kubeconfig });
+  const lab = { log, clock: rack.clock, osAddress: rack.osAddress, kubeconfigText: rack.kubeconfig };
+  const open = () => startServing(config, { ...lab, resolver: options.resolver?.(folder) });
   let serving = await open();
   test.onTestFinished(async () => {
     await serving.close();

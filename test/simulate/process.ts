@@ -1,6 +1,7 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Chat } from "#adapters/chat/port.ts";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
@@ -183,6 +184,8 @@ export async function startProcess(options: {
   readonly log: RuntimeLog;
   readonly sabotage: Sabotage;
   readonly chats?: readonly Chat[];
+  /** Default: neither names nor dependencies are watched. */
+  readonly resolver?: Resolver;
   /** Is added to the revision of every function. */
   readonly upgrades?: number;
   /** The site's own functions. */
@@ -261,6 +264,7 @@ export async function startProcess(options: {
       ports: seeing,
       guardsOver,
       adapt: sabotage.controller,
+      resolver: options.resolver,
       ...watched,
       notifier,
       started,
