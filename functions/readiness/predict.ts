@@ -3,14 +3,17 @@ import {
   type BucketCopy,
   bucketCopy,
   controllerHealth,
+  type Fault,
   failedRevival,
   healthyRecord,
   isBroken,
   type PowerFailure,
   pausesIn,
+  readAccepted,
   worstVerdict,
 } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
+import { faultOf, selfSwitchedBy } from "../dependencies/records.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
 import { isOnTrial, trialRecord } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
@@ -46,7 +49,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
         : { state: "blocked", key: "asleep", reason: "it is asleep" };
     if (ofSite) return ofSite;
     stored ??= readStored(look);
-    const { ofEtcd, ofFunction, seen } = await stored;
+    const { isAccepted, ofEtcd, ofFunction, seen } = await stored;
     if (!node) {
       const key = healthyRecord.in(seen, machine.name) && !facts.run ? "no-node/deleted" : "no-node";
       return { state: "blocked", key, reason: "it has no Node, so Lightsout cannot see whether it hangs" };
@@ -61,6 +64,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const obstacles = [ofPower || undefined, occupiedBy(facts, seen)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
     obstacles.push(ofEtcd, unmetPrecondition(facts, look, seen), ofPower ? undefined : hindranceOfBmc(facts, seen));
+    obstacles.push(dependencyOnItself(facts, look, isAccepted));
     const worst = worstVerdict(obstacles.filter((obstacle) => obstacle !== undefined));
     return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
   };
@@ -72,6 +76,7 @@ interface Stored {
   readonly ofFunction: Unready | undefined;
   readonly ofEtcd: Obstacle | undefined;
   readonly seen: BucketCopy<"seen">;
+  readonly isAccepted: (dependency: Fault) => boolean;
 }
 
 async function readStored({ runtime }: FleetView): Promise<Stored> {
@@ -81,6 +86,7 @@ async function readStored({ runtime }: FleetView): Promise<Stored> {
     ofEtcd: alarm && { says: "wait", key: "etcd-alarm", reason },
     ofFunction: await unreadyFunction(runtime),
     seen: await bucketCopy(runtime.picture, "seen"),
+    isAccepted: await readAccepted(runtime.picture, "dependency"),
   };
 }
 
@@ -117,6 +123,15 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
   if (node?.ready === "true" || healthyRecord.in(seen, machine.name)) return undefined;
   // A run that installs the machine has its own timeout.
   return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
+}
+
+/** A machine that hangs may take the server that switches its power down with it. */
+function dependencyOnItself({ machine }: MachineFacts, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
+  const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && look.silent.has(machine.name));
+  const found = selfSwitchedBy(look.runtime, machine.name, usesOutlets ? "outlet" : "bmc");
+  if (!found) return undefined;
+  const key = isAccepted(faultOf(found, machine.name)) ? "dependency/accepted" : "dependency";
+  return { says: "wait", key, reason: `it may run the server that switches its power, whose address belongs to ${found.location.text}` };
 }
 
 function hindranceOfBmc({ machine }: MachineFacts, seen: Stored["seen"]): Obstacle | undefined {

@@ -57,7 +57,7 @@ test("without the cluster's services, a hung machine is power-cycled and the pho
   expect(await recovered(scene, "gpu")).toEqual(backInService);
 
   const rung = ntfy.history("sam").length;
-  await scene.rack.kube.mode("down");
+  await scene.rack.kube.mode("refused");
   await scene.until("the phone rings", () =>
     ntfy
       .history("sam")
@@ -65,5 +65,5 @@ test("without the cluster's services, a hung machine is power-cycled and the pho
       .some(({ message, title }) => /Kubernetes API/.test(`${title} ${message}`)),
   );
   expect(scene.counts("plugged")).toEqual(untouched);
-  expect(dns.waiting).toHaveLength(1);
+  expect(dns.waiting).not.toEqual([]);
 });

@@ -42,6 +42,7 @@ export const reasons = {
   maintenance: chosen,
   quiet: chosen,
   "quorum/chosen": chosen,
+  "dependency/accepted": chosen,
 
   // The site's layout
   "no-cluster": chosen,
@@ -96,6 +97,7 @@ export const reasons = {
     what: "will not be recovered without approval for up to a day: the same workload ran on several failed machines",
     hands: "Check whether that workload crashes machines",
   }),
+  dependency: fault("elsewhere"),
   misconfigured: fault("elsewhere"),
   quarantined: fault("elsewhere"),
   parked: fault("elsewhere"),

@@ -46,7 +46,7 @@ function intercept(target, methods: readonly string[], before: (method: string) 
 }
 
 /** A whole Lightsout with drilled machines and a chat service, in fake time. Each key of `faults` breaks a dependency. */
-export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [], notifies = [] } = {}) {
+export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [], notifies = [], resolver, services } = {}) {
   const plain = configOf(names, worker);
   const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;
   const time = createFakeTime({ turns: 0 });
@@ -73,7 +73,7 @@ export async function startSite({ names = defaultNames, worker = {}, pace = defa
   const ports = {
     ...world.ports,
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
-    cluster: { ...cluster, checkAccess: async () => faults.access, clockOffset: async () => faults.clock ?? 0 },
+    cluster: { ...cluster, checkAccess: async () => faults.access, clockOffset: async () => faults.clock ?? 0, services: async () => fail("services") ?? services },
   };
   const memory = createMemoryStore({ clock });
   const breakable = intercept({ ...memory, kv: intercept(memory.kv, ["put"], () => fail("writes")) }, ["health"], () => faults.health);
@@ -94,6 +94,7 @@ export async function startSite({ names = defaultNames, worker = {}, pace = defa
     log: { fact: () => undefined, note: () => undefined },
     wallOffsetMs: 0,
     chats: [phones.chat],
+    resolver: resolver?.(clock),
     sabotage: { controller, functions: (builtin) => [...builtin, ...own] },
     onTyped: (_, deliver) => deliver(`typed-${++typed}`),
   });
