@@ -9,11 +9,12 @@ import {
   type RemoteEvent,
   stableId,
 } from "./define-event.ts";
-import { LightsoutError } from "./errors.ts";
+import { explain, LightsoutError } from "./errors.ts";
 import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
 import { isObject, type Json } from "./json.ts";
 import { nearest } from "./nearest.ts";
-import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
+import { createSecrets, type SiteSecrets, unsealedEvent } from "./secrets.ts";
+import { builtinEvents, byName, definitionOf, isEventOf, ownerOf, shadowsBuiltin } from "./shadowing.ts";
 import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
@@ -31,9 +32,13 @@ export interface StoredEvent<Data = unknown> {
 export interface Bus {
   /** Definitions by type. A site's own one shadows a built-in one. */
   readonly known: ReadonlyMap<string, EventDefinition>;
+  /** The values of `known`, in a list that grows with it. */
+  readonly definitions: readonly EventDefinition[];
+  /** Makes a type known that a run waits for or emits. Returns the definition in force, which is the first of its type. */
+  learn<Data>(definition: EventDefinition<string, Data>): EventDefinition<string, Data>;
   /** Stores one event durably. A repetition within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
   publish<Data>(definition: EventDefinition<string, Data>, data: Data, about: EventAbout): Promise<StoredEvent<Data>>;
-  /** Events of one type and key after a position. Unusable events are left out. */
+  /** Events of one type and key after a position, with their secrets. Unusable events are left out. */
   since<Data>(definition: EventDefinition<string, Data>, key: string, after: number): Promise<StoredEvent<Data>[]>;
   /** Calls `onEvent` with every event after `after`. */
   follow(after: number, onEvent: (event: StoredEvent) => void): Promise<Stop>;
@@ -57,8 +62,9 @@ export interface EventAbout {
 }
 
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
-export function createBus(store: EventStore, definitions: readonly EventDefinition[]): Bus {
-  const known = byName(definitions);
+export function createBus(store: EventStore, definitions: readonly EventDefinition[], secrets: SiteSecrets = createSecrets()): Bus {
+  const known = new Map(byName(definitions));
+  const list = [...known.values()];
   const { log, signer } = store;
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
@@ -77,13 +83,33 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     const tooDeep = whyTooDeep(event.data);
     if (tooDeep) return { unusable: `${event.type}: ${tooDeep}` };
     // The other process converts the data when a run gets it, so no reader of the store waits for site code.
-    const data = definition.remote ? { data: event.data } : upcast(definition, event);
+    const data = definition.remote ? { data: event.data } : (event.lsmasked ? upcastSealed : upcast)(definition, event);
     if ("unusable" in data) return data;
     return { position: record.seq, received: record.time, event: { ...event, ...ownerOf(known, definition), data: data.data } };
+  };
+  /** A placeholder need not fit the schema. */
+  const upcastSealed = (definition: EventDefinition, event: CloudEvent<unknown>): ReturnType<typeof upcast> => {
+    try {
+      const found = upcast(definition, unsealedEvent(secrets, event));
+      return "unusable" in found ? secrets.mask(found) : { data: secrets.seal(found.data) };
+    } catch (error) {
+      return { unusable: `${event.type}: ${explain(error)}` };
+    }
   };
 
   return {
     known,
+    definitions: list,
+    learn<Data>(definition: EventDefinition<string, Data>) {
+      const given = definition as unknown as EventDefinition;
+      const found = known.get(given.type);
+      if (!found) {
+        known.set(given.type, given);
+        list.push(given);
+      }
+      // A built-in name keeps its meaning until the next start, because all instances must agree on it.
+      return found && shadowsBuiltin(found) === shadowsBuiltin(given) ? (found as unknown as typeof definition) : definition;
+    },
     read,
     envelope(record) {
       const found = verified(record);
@@ -91,12 +117,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async publish(definition, data, about) {
       const { data: valid, key } = about.key === undefined ? await validEvent(definition, data) : { data, key: about.key };
+      const sealed = builtinEvents.includes(definition as unknown as EventDefinition) ? valid : secrets.seal(valid);
       const event: CloudEvent<typeof valid> = {
         specversion: "1.0",
         id: about.id,
         source: about.source,
         type: definition.type,
-        subject: key,
+        subject: sealed === valid ? key : secrets.mask(key),
         datacontenttype: "application/json",
         lsversion: definition.version,
         ...ownerOf(known, definition),
@@ -105,7 +132,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
         ...(about.cause === undefined ? {} : { lscause: about.cause }),
         ...about.provenance,
-        data: valid,
+        ...(sealed !== valid && { lsmasked: true }),
+        data: sealed,
       };
       const at = subject(definition as never, event.subject);
       const written = signedEvent(signer, { subject: at, data: event as unknown as Json });
@@ -115,7 +143,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async since<Data>(definition: EventDefinition<string, Data>, key: string, after: number) {
       const records = await log.read("events", subject(definition as never, key), { after });
-      const items = records.map(read).filter((item): item is StoredEvent => !("unusable" in item) && isEventOf(definition, item.event));
+      const found = records.map(read).filter((item): item is StoredEvent => !("unusable" in item) && isEventOf(definition, item.event));
+      const items = found.map((item) => (item.event.lsmasked ? { ...item, event: unsealedEvent(secrets, item.event) } : item));
       return (definition.remote ? await upcastRemotely(definition.remote, items) : items) as StoredEvent<Data>[];
     },
     follow: (after, onEvent) =>

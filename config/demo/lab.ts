@@ -12,6 +12,7 @@ import type { Config } from "../schema/schema.ts";
 import { type Serving, startServing } from "../serve/live-reload.ts";
 import { createReloadQueue } from "../serve/reload-queue.ts";
 import { type ComposeOptions, compose, type Lightsout, openSiteStore } from "../wire/compose.ts";
+import { recordDrills } from "./drills.ts";
 
 /** How much faster than real time the lab runs by default. */
 export const labSpeed = 20;
@@ -80,6 +81,8 @@ export interface LabOptions {
   readonly unlisted?: readonly string[];
   /** Installs Longhorn and Rook's Ceph in the cluster. */
   readonly withStorage?: boolean;
+  /** As on a real site, trust `auto` needs a passed drill, and the machines that can pass one have. */
+  readonly drilled?: boolean;
   /** A folder with functions, as an absolute path. */
   readonly functions?: string | undefined;
   /** Further keys of `lightsout.yaml`. */
@@ -136,16 +139,23 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       ...((config.functions ?? options.unlisted) !== undefined && { reload: reloads.add }),
       log,
       clock,
+      drills: options.drilled === true,
       osAddress: rack.osAddress,
       kubeconfigText: (await options.cluster?.(rack)) ?? rack.kubeconfig,
     });
-    rack.bootFrom(serving.lightsout.bootUrl);
     const close = async () => {
       await reloads.idle();
       await serving.close();
       await rack.close();
       rmSync(folder, { recursive: true, force: true });
     };
+    rack.bootFrom(serving.lightsout.bootUrl);
+    if (options.drilled) {
+      await recordDrills(serving.lightsout, rack, options.machines ?? servers).catch(async (error: unknown) => {
+        await serving.close();
+        throw error;
+      });
+    }
     return {
       clock,
       rack,

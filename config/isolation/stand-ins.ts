@@ -133,8 +133,12 @@ async function runInChild(access: CodeAccess, file: string, entry: RunRequest["e
   try {
     const loaded = await Promise.race([group.open(file), overdue]);
     runs = run && loaded.runs.set(id, run);
+    const missedPort = (name: string): void => void context.ports[name];
     const sizes = { inventoryId: inventoryIdOf(context.ports), machineCount: access.machineCount() };
-    const ended = await Promise.race([loaded.api.run({ file, entry, context, abandoned: abandoned.signal, ...sizes }), overdue]);
+    const ended = await Promise.race([
+      loaded.api.run({ file, entry, context, missedPort, abandoned: abandoned.signal, ...sizes }),
+      overdue,
+    ]);
     if ("error" in ended) throw withFrame(ended.error, ended.at);
     return ended.value;
   } finally {

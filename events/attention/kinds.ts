@@ -157,6 +157,7 @@ const kinds = {
   "function-disabled": {},
   "function-loop": {},
   "function-budget": {},
+  "function-refused": {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },

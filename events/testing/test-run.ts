@@ -1,11 +1,13 @@
 import { randomUUID } from "node:crypto";
 import type { EventDefinition } from "../define-event.ts";
+import { type Duration, milliseconds } from "../duration.ts";
 import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../journal.ts";
 import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
 import { isParked } from "../runtime/run/execute.ts";
 import type { Office, PrecedenceTable } from "../runtime/worker/office.ts";
 import { createWorker, type Worker } from "../runtime/worker/worker.ts";
+import { createSecrets } from "../secrets.ts";
 import type { EventStore } from "../store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 
@@ -13,6 +15,8 @@ export interface TestRunOptions {
   /** The event's data; it must match the schema of the function's event. */
   readonly data: unknown;
   readonly ports: Readonly<Record<string, unknown>> | ((clock: FakeClock) => Readonly<Record<string, unknown>>);
+  /** The values for `ports.secrets`, by name. They are masked as on a site. */
+  readonly secrets?: Readonly<Record<string, string>>;
   /** Default none: every act is allowed. */
   readonly guards?: readonly Guard[] | ((runtime: Office) => readonly Guard[]);
   readonly precedence?: Precedence | PrecedenceTable;
@@ -23,6 +27,8 @@ export interface TestRunOptions {
   readonly replay?: boolean;
   /** Called when the worker runs and the event is published. Use it to publish more events or to decide approvals. */
   readonly meanwhile?: (worker: Worker, clock: FakeClock, run: string) => Promise<void> | void;
+  /** Events for `step.waitFor`. Each is sent `after` this much fake time since the start (default at once), unless the run has ended. */
+  readonly send?: readonly { readonly event: Pick<EventDefinition, "type">; readonly data: unknown; readonly after?: Duration }[];
   /** Stops waiting for the run after this much fake time; default 7 days. */
   readonly limitMs?: number;
   readonly events?: readonly EventDefinition[];
@@ -56,6 +62,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   const store = options.store ?? createMemoryStore({ clock });
   const ports = typeof options.ports === "function" ? options.ports(clock) : options.ports;
   const { guards = [] } = options;
+  const secrets = createSecrets(options.secrets);
   const messages: string[] = [];
   const worker = createWorker({
     site: "test",
@@ -66,7 +73,8 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
       messages.push(text);
       return "queued";
     },
-    ports,
+    ports: { ...ports, ...(options.secrets && { secrets: secrets.port }) },
+    secrets,
     guards: ({ runtime }) => (typeof guards === "function" ? guards(runtime) : guards),
     replay: options.replay ?? true,
     ...(options.precedence ? { precedence: options.precedence } : {}),
@@ -76,8 +84,16 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   const id = options.eventId ?? randomUUID();
   const { event } = await worker.runtime.bus.publish(spec.on, options.data, { id, source: "test" });
   const run = runIdOf("test", spec.id, event.source, event.id);
+  const subject = journalSubject(spec.id, run);
+  const began = clock.mono();
   await options.meanwhile?.(worker, clock, run);
-  const ended = await whenEnded(store, clock, journalSubject(spec.id, run), options.limitMs ?? 7 * 86_400_000);
+  const timed = (options.send ?? []).map(({ after = "0s", ...one }) => ({ ...one, at: began + milliseconds(after) }));
+  for (const { at, data, event: sent } of timed.toSorted((a, b) => a.at - b.at)) {
+    if ((await whenEnded(store, clock, subject, at - clock.mono())).status !== "unfinished") break;
+    const { bus } = worker.runtime;
+    await bus.publish(bus.learn(sent as EventDefinition), data, { id: randomUUID(), source: "test" });
+  }
+  const ended = await whenEnded(store, clock, subject, options.limitMs ?? 7 * 86_400_000);
   await worker.stop();
   return { run, ...ended, messages, store, time };
 }

@@ -30,7 +30,10 @@ const inRun = {
   "port-loop": ['for (;;) ports.inventory.has("gpu");', busy],
   flood: ['for (;;) ports.inventory.learnPatience("other-1");', /1000 calls of ports are open at once/],
   leak: ["for (const all = []; ; ) all.push(new Array(100_000).fill(0.5));", memory],
-  "buffer-leak": ['await step.run("fill", async () => { for (const all = []; ; await null) all.push(Buffer.alloc(2 ** 22, 1)); });', memory],
+  "buffer-leak": [
+    'await step.run("fill", async () => { for (const all = []; ; await null) all.push(Buffer.alloc(2 ** 22, 1)); });',
+    memory,
+  ],
   crash: ['await step.run("crash", () => process.reallyExit(7));', /its process exited with code 7/],
 };
 
