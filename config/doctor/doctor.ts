@@ -97,6 +97,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   const runs = servesSite(running, config.site);
   const asleep = runs && Object.keys(config.scale).length > 0 ? await readSleepers(running, env.LIGHTSOUT_TOKEN) : undefined;
   const sleepers = findSleepers(config, cluster, asleep);
+  const needed = { cluster, inventory, resolver, running: runs ? running : undefined, token: env.LIGHTSOUT_TOKEN };
   const events = subscriptionCheck(config, runs);
   const talos = await openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
@@ -110,7 +111,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("cluster", cluster.findings),
       ...of(
         "dependencies",
-        await findings("addresses", withinMs, (signal) => checkDependencies(config, { cluster, inventory, resolver }, signal)),
+        await findings("addresses", withinMs, (signal) => checkDependencies(config, needed, signal)),
       ),
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),

@@ -127,7 +127,7 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
 
 /** A machine that hangs may take the server that switches its power down with it. */
 function dependencyOnItself({ machine }: MachineFacts, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
-  const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && look.silent.has(machine.name));
+  const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && look.silent.get(machine.name) !== undefined);
   const found = selfSwitchedBy(look.runtime, machine.name, usesOutlets ? "outlet" : "bmc");
   if (!found) return undefined;
   const key = isAccepted(faultOf(found, machine.name)) ? "dependency/accepted" : "dependency";

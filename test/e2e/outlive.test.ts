@@ -2,8 +2,11 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { installResolver } from "#adapters/dns/install.ts";
+import { createResolver } from "#adapters/dns/resolver.ts";
 import type { SiteStatus } from "#adapters/operator/port.ts";
+import { checkDependencies } from "#config/doctor/dependencies.ts";
 import { openResolver } from "#config/serve/saved-addresses.ts";
+import { systemClock } from "#events";
 import { createLabDns } from "#test/lab/dns.ts";
 import { startNtfy } from "#test/lab/ntfy.ts";
 import { type SimulatedOutlets, startOutlets } from "#test/lab/outlets.ts";
@@ -45,6 +48,15 @@ test("without the cluster's services, a hung machine is power-cycled and the pho
   expect(before.ok).toBe(false);
   expect(before.unprotected).toContainEqual(expect.objectContaining({ code: "dependency", state: "blocked", machines: ["plugged"] }));
   expect(before.unprotected.flatMap(({ machines }) => machines)).not.toContain("gpu");
+
+  await scene.call("POST", "/v1/attention/accept", { problem: "dependency/resolver-ingress.default" });
+  const { config, lightsout } = scene;
+  const sources = { cluster: { nodes: [], services: await lightsout.ports.cluster.services() }, inventory: lightsout.inventory };
+  await scene.until("doctor shows the acceptance", async () => {
+    const resolver = createResolver({ clock: systemClock, ...dns.system });
+    const found = await checkDependencies(config, { ...sources, resolver, running: { url: lightsout.url, fetch } }, context.signal);
+    return found.map(({ name, result }) => `${name} ${result}`).join() === "outlet warning,resolver ok,addresses ok";
+  });
 
   // The new instance has no connection and no address but the saved ones.
   await scene.restart(async () => {
