@@ -109,10 +109,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
-      ...of(
-        "dependencies",
-        await findings("addresses", withinMs, (signal) => checkDependencies(config, needed, signal)),
-      ),
+      ...of("dependencies", await findings("addresses", withinMs, (signal) => checkDependencies(config, needed, signal))),
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),

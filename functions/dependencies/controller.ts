@@ -1,5 +1,13 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
-import { acceptableProblems, type Controller, type Fault, filterAsync, ignoreDeviceFailure, type Problem, type RuntimeContext } from "#events";
+import {
+  acceptableProblems,
+  type Controller,
+  type Fault,
+  filterAsync,
+  ignoreDeviceFailure,
+  type Problem,
+  type RuntimeContext,
+} from "#events";
 import { trustNow } from "../fleet/restrictions.ts";
 import { describeDependency } from "./problems.ts";
 import { faultOf, keepDependencies, subjectOf } from "./records.ts";

@@ -25,4 +25,8 @@ export const selfSwitchedBy = ({ picture }: Instance, machine: string, role: "ou
 export const subjectOf = ({ location, role }: Dependency): string => `${role}-${location.id}`;
 
 /** What a person accepts for a machine that a dependency leaves unprotected. */
-export const faultOf = (dependency: Dependency, machine: string): Fault => ({ subject: subjectOf(dependency), machine, key: "unprotected" });
+export const faultOf = (dependency: Dependency, machine: string): Fault => ({
+  subject: subjectOf(dependency),
+  machine,
+  key: "unprotected",
+});

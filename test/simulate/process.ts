@@ -1,8 +1,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Chat } from "#adapters/chat/port.ts";
-import type { Resolver } from "#adapters/dns/port.ts";
 import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
+import type { Resolver } from "#adapters/dns/port.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { WhyPod } from "#adapters/operator/port.ts";

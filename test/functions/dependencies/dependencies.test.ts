@@ -59,7 +59,12 @@ test("reads virtual IPs in both of Talos's forms", () => {
 async function startNamed(address: string, { services = [ingress], save = () => true, worker = {} } = {}) {
   const dns = createLabDns({ "bmc.test": [address] }, ["192.0.2.200"]);
   const resolver = (clock) => createResolver({ clock, ...dns.system, saved: { read: () => undefined, write: save } });
-  const site = await startSite({ worker: { bmc: bmcAt("bmc.test"), ...worker }, notifies: ["kim"], resolver, services: services ?? undefined });
+  const site = await startSite({
+    worker: { bmc: bmcAt("bmc.test"), ...worker },
+    notifies: ["kim"],
+    resolver,
+    services: services ?? undefined,
+  });
   const texts = () => site.phones.all.map(({ message }) => message.text);
   return { ...site, dns, texts };
 }

@@ -83,7 +83,12 @@ export async function startSite({
     ...world.ports,
     os: { ...world.ports.os, hasAddress },
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
-    cluster: { ...cluster, checkAccess: async () => faults.access, clockOffset: async () => faults.clock ?? 0, services: async () => fail("services") ?? services },
+    cluster: {
+      ...cluster,
+      checkAccess: async () => faults.access,
+      clockOffset: async () => faults.clock ?? 0,
+      services: async () => fail("services") ?? services,
+    },
   };
   const memory = createMemoryStore({ clock });
   const breakable = intercept({ ...memory, kv: intercept(memory.kv, ["put"], () => fail("writes")) }, ["health"], () => faults.health);
