@@ -109,6 +109,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   api.intercept(({ path }) => (path.startsWith("/apis/longhorn.io/") ? { code: 200, body: { items: [] } } : undefined));
   const by = { run: "r1", inherited: [] };
   const stop = await cluster.watch(() => undefined);
+  await cluster.services?.();
   await cluster.nodes();
   await cluster.node("w1");
   await cluster.cordon("w1", by);
