@@ -52,6 +52,8 @@ export async function startSite({
   pace = defaultPace,
   own = [],
   notifies = [],
+  resolver,
+  services,
   hasAddress = undefined,
 } = {}) {
   const plain = configOf(names, worker);
@@ -81,7 +83,12 @@ export async function startSite({
     ...world.ports,
     os: { ...world.ports.os, hasAddress },
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
-    cluster: { ...cluster, checkAccess: async () => faults.access, clockOffset: async () => faults.clock ?? 0 },
+    cluster: {
+      ...cluster,
+      checkAccess: async () => faults.access,
+      clockOffset: async () => faults.clock ?? 0,
+      services: async () => fail("services") ?? services,
+    },
   };
   const memory = createMemoryStore({ clock });
   const breakable = intercept({ ...memory, kv: intercept(memory.kv, ["put"], () => fail("writes")) }, ["health"], () => faults.health);
@@ -102,6 +109,7 @@ export async function startSite({
     log: { fact: () => undefined, note: () => undefined },
     wallOffsetMs: 0,
     chats: [phones.chat],
+    resolver: resolver?.(clock),
     sabotage: { controller, functions: (builtin) => [...builtin, ...own] },
     onTyped: (_, deliver) => deliver(`typed-${++typed}`),
   });
