@@ -97,7 +97,7 @@ async function keepOnly(store: EventStore, kind: string, keeps: (acceptance: Acc
 
 /** Returns a function that says whether a fault of this kind is accepted. */
 export async function readAccepted(picture: RuntimeContext["picture"], kind: ProblemKind): Promise<(fault: Fault) => boolean> {
-  const acceptances = byFault((await recordOf(kind).inPicture(picture)) ?? []);
+  const acceptances = byFault((await acceptancesRecord.inPicture(picture, kind)) ?? []);
   return ({ key, machine, subject }) => acceptances.has(faultId(problemId({ kind, subject }), key, machine));
 }
 
