@@ -130,7 +130,9 @@ const callHandler: Steps = async (context, step) => {
   // A copy, because the guards decide by the envelope.
   const event = unsealedEvent(runtime.secrets, context.event);
   const summary = await spec.handler({ event, step, ports: watchedPorts(context) } as unknown as HandlerContext);
-  return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
+  // Code without type checks may return anything, and `run-finished` takes only text.
+  const reason = typeof summary === "string" ? summary : "";
+  return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason };
 };
 
 async function runFromTop(context: RunContext, steps: Steps): Promise<End> {

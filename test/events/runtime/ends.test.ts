@@ -228,3 +228,13 @@ test("the index forgets after a day a run that never started", async () => {
   await rig.clock.sleep(0.2 * day);
   expect(await Array.fromAsync(worker.runs.newest())).toEqual([]);
 });
+
+test.each([[{ a: 1 }], [7], [true], [["a"]]])("a run ends if its handler returns %j instead of text", async (value) => {
+  const rig = createRig();
+  const returns = toyFunction(async () => value);
+  const { worker } = await rig.spawn({ functions: [returns] });
+  const id = await rig.send(pressed, { machine: "box" });
+  await rig.untilLine(returns, id, "finished ok");
+  await worker.idle();
+  expect(await worker.runtime.claims.holder("box")).toBeUndefined();
+});
