@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { ActCode } from "./act-code.ts";
 import type { Clock } from "./clock.ts";
+import { jsonText } from "./deep-json.ts";
 import { type CloudEvent, stableId } from "./define-event.ts";
 import { explain, LightsoutError, TerminalError } from "./errors.ts";
 import type { Json } from "./json.ts";
@@ -283,6 +284,17 @@ export async function readJournal(store: EventStore, subject: string): Promise<{
 const texts = ["reason", "error", "seen", "before"];
 const longestText = 2000;
 
+/** No store will ever accept a result with a BigInt, or one that contains itself. */
+function checkIsJson(step: string, result: unknown): void {
+  try {
+    jsonText(result);
+  } catch (error) {
+    throw new TerminalError(`the result of step "${step}" cannot be stored: ${explain(error).split("\n")[0]}`, {
+      hint: "Return only JSON values from a step",
+    });
+  }
+}
+
 function withShortTexts(fact: Fact): Fact {
   let short = fact;
   for (const key of texts) {
@@ -359,6 +371,7 @@ export function createJournal(options: {
               `the result of ${"step" in fact ? `step "${fact.step}"` : "the run"} is too big to store: ${explain(error)}`,
             );
           }
+          if (fact.is === "done") checkIsJson(fact.step, fact.result);
           if (options.givesUp?.()) throw new RunLostError(run);
           await clock.sleep(Math.min(200 * 2 ** attempt, 5000), signal).catch(() => undefined);
         }

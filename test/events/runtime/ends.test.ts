@@ -238,3 +238,11 @@ test.each([[{ a: 1 }], [7], [true], [["a"]]])("a run ends if its handler returns
   await worker.idle();
   expect(await worker.runtime.claims.holder("box")).toBeUndefined();
 });
+
+test("a run fails if the result of a step is not JSON", async () => {
+  const rig = createRig();
+  const counts = toyFunction(async ({ step }) => void (await step.run("count", () => ({ bytes: 10n }))));
+  await rig.spawn({ functions: [counts] });
+  const id = await rig.send(pressed, { machine: "box" });
+  await rig.untilLine(counts, id, 'finished failed: the result of step "count" cannot be stored: Do not know how to serialize a BigInt');
+});
