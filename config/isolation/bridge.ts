@@ -134,7 +134,16 @@ export function createBridge({ around = directly, capture = () => directly, send
     try {
       return { value: encode(work()) };
     } catch (error) {
+      return failureOf(error);
+    }
+  }
+
+  /** What was thrown may be unable to cross too. The caller must still get an answer. */
+  function failureOf(error: unknown): Result {
+    try {
       return { error: encode(error) };
+    } catch (problem) {
+      return { error: encode(error instanceof Error ? new Error(error.message) : problem) };
     }
   }
 
@@ -148,7 +157,7 @@ export function createBridge({ around = directly, capture = () => directly, send
     collected.register(promise, id, token);
     promise.then(
       (value) => settle(resultOf(() => value)),
-      (error) => settle({ error: encode(error) }),
+      (error) => settle(failureOf(error)),
     );
     return id;
   }

@@ -1,4 +1,5 @@
 // How values cross the bridge. Data is copied. Everything else becomes a stand-in, which is the original again when it is sent back.
+import { TerminalError } from "#events/errors.ts";
 import { isPlain } from "#events/json.ts";
 import { classOf, createError } from "./error-classes.ts";
 
@@ -74,11 +75,27 @@ function isData(value: object): value is Readonly<Record<string, unknown>> {
 
 /** @param isServer only the child can wait for an answer, so only the server's getters stay live */
 export function createCodec(handles: Handles, specials: SpecialValues, isServer: boolean): Codec {
+  /** The objects around the value that is being encoded. */
+  const around = new Set<unknown>();
+
   function encode(value: unknown): Wire {
     if (value === undefined || typeof value === "symbol") return { $: "undefined" };
     if (typeof value === "bigint" || (typeof value === "number" && !Number.isFinite(value)))
       return { $: typeof value, text: String(value) };
     if (value === null || (typeof value !== "object" && typeof value !== "function")) return value;
+    if (around.has(value)) {
+      if (value instanceof Error) return encode(undefined);
+      throw new TerminalError("a value contains itself", { hint: "Return or pass only the fields that you need" });
+    }
+    around.add(value);
+    try {
+      return encodeObject(value);
+    } finally {
+      around.delete(value);
+    }
+  }
+
+  function encodeObject(value: object): Wire {
     if (Array.isArray(value)) {
       const items: Wire[] = [];
       for (const item of value) items.push(encode(item));

@@ -68,9 +68,11 @@ export function createChildApi(folder: string, owners: Owners): ChildApi {
     },
     run(request) {
       const { handler, ifInterrupted, on } = find(specs, request.file);
-      const entry = (context: { event: StoredCloudEvent }): unknown => {
+      const entry = async (context: { event: StoredCloudEvent }): Promise<unknown> => {
         const given = { ...context, event: presentEvent(on, context.event) } as never;
-        return request.entry === "handler" ? handler(given) : ifInterrupted?.finish?.(given);
+        if (request.entry !== "handler") return ifInterrupted?.finish?.(given);
+        const summary = await handler(given);
+        return typeof summary === "string" ? summary : undefined;
       };
       return runEntry(request, entry, owners);
     },

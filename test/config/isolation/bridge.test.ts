@@ -147,7 +147,8 @@ test("built-in events keep their identity", async () => {
   expect(inChild.is(nodeLost)).toBe(true);
 });
 
-const permitWith = (gate) => mintPermit({ run: "r", step: "s", attempt: 1, machine: "m", verb: "reset", signal: AbortSignal.any([]), gate });
+const permitWith = (gate) =>
+  mintPermit({ run: "r", step: "s", attempt: 1, machine: "m", verb: "reset", signal: AbortSignal.any([]), gate });
 
 test.each([
   ["the child", "a port"],
@@ -208,4 +209,27 @@ test("what neither side uses any more is released", async () => {
   };
   await expect.poll(left, { timeout: 60_000 }).toBeLessThan(20);
   expect(await inChild.of().state()).toBe("on");
+});
+
+test("a call is answered if its result or its error contains itself", async () => {
+  const circular = {};
+  circular.self = circular;
+  const looped = new Error("outer");
+  looped.cause = new Error("inner", { cause: looped });
+  const twice = { a: 1 };
+  const { inServer } = await connect(
+    {},
+    {
+      returns: () => circular,
+      repeats: () => [twice, twice],
+      throwsData: () => Promise.reject(circular),
+      throwsLoop: () => Promise.reject(looped),
+      throwsCause: () => Promise.reject(new Error("refused", { cause: circular })),
+    },
+  );
+  await expect(inServer.returns()).rejects.toThrow("a value contains itself");
+  await expect(inServer.throwsData()).rejects.toThrow("a value contains itself");
+  await expect(inServer.throwsLoop()).rejects.toMatchObject({ message: "outer", cause: { message: "inner" } });
+  await expect(inServer.throwsCause()).rejects.toThrow("refused");
+  expect(await inServer.repeats()).toEqual([twice, twice]);
 });
