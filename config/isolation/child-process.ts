@@ -61,6 +61,15 @@ function createMemoryAccount(): { add(culprit: Culprit | undefined, bytes: numbe
   };
 }
 
+/** Ends the programs that the site's code has started, unless it has detached them. */
+function endGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // None is left.
+  }
+}
+
 export function startChild(options: ChildOptions, listeners: ChildListeners): Child {
   const script = fileURLToPath(import.meta.resolve("#config/isolation/child.ts"));
   const flags = ["--disable-warning=ExperimentalWarning", `--max-old-space-size=${2 * mebibytes(options.memoryBytes)}`];
@@ -139,6 +148,7 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
   const drained = [descriptors.toServer, descriptors.watchdog].map((one) => new Promise((resolve) => pipe(one).once("close", resolve)));
   const ended = once(child, "exit")
     .then(async ([code, signal]): Promise<Death> => {
+      endGroup(child.pid);
       await Promise.all(drained);
       const how = signal ? `was ended by ${signal}` : `exited with code ${code}`;
       return report ? deathBy(report) : (known ?? { reason: `its process ${how}`, culprit: running, isExternal: signal === "SIGKILL" });

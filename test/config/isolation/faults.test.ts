@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,6 +14,8 @@ const isAlive = (pid) => {
     return false;
   }
 };
+/** Unlike `isAlive`, false for an orphan that has ended but that nothing has reaped. */
+const isRunning = (pid) => /^\s*[^Z\s]/.test(spawnSync("ps", ["-o", "stat=", "-p", String(pid)], { encoding: "utf8" }).stdout);
 const givesPid = "return String(process.pid);";
 const crashes = "process.reallyExit(1);";
 const replacement = (body) => own("power-on", body).replace('defineMachineEvent("power-on")', "powerOnRequested");
@@ -171,6 +174,15 @@ describe.concurrent("the process of a site's functions", () => {
     const site = await startSite(context, files, { functionLimits: { busy: "5s" } });
     context.expect(await site.run("patient")).toBe("ok");
     context.expect(await site.run("stuck")).toMatch(/^failed: it kept its process busy for 5s.*stuck\.ts:4\)/);
+  });
+
+  test("takes the programs that a function has started with it", async (context) => {
+    const starts = `return String((await import("node:child_process")).spawn("sleep", ["600"]).pid);`;
+    const site = await startSite(context, { "a.ts": own("a", starts) });
+    const pid = pidOf(await site.run("a"));
+    context.expect(isRunning(pid)).toBe(true);
+    await site.scene.restart();
+    await site.scene.until("the program has ended", () => !isRunning(pid));
   });
 
   test("is not busy while it is idle", async (context) => {
