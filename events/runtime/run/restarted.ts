@@ -77,7 +77,7 @@ async function eventAgeMs({ clock, store }: RuntimeContext, started: Started): P
 async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
   const [run, id] = [runOfSource(site, event.source), functionsIn(event).at(-1)];
   const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
-  const entry = record?.data as Entry | undefined;
+  const entry = record?.data as unknown as Entry | undefined;
   return entry?.is === "started" ? entry : undefined;
 }
 

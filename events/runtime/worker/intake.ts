@@ -101,7 +101,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
     if (listedLater) await list();
     // If a run ended long ago, only the last entry of its journal is left. Such a run does not start again.
     const [first] = await store.log.read("journal", subject, { limit: 1 });
-    const isPurged = (first?.data as Entry | undefined)?.is === "finished";
+    const isPurged = (first?.data as unknown as Entry | undefined)?.is === "finished";
     if (isPurged || (await runs.hasFinished({ key, run }))) await runs.drop(run);
     else orphans.request();
     return;
