@@ -18,12 +18,18 @@ const exit = process.exit.bind(process);
 const watchdog = startWatchdog(options);
 limitHeap();
 
+/** Exits because the server is gone, and ends the programs that the site's code has started. This process ignores the signal. */
+function leave(): never {
+  process.kill(-process.pid, "SIGTERM");
+  return exit(0);
+}
+
 /** Repeats a system call that a signal has interrupted. Any other failure means that the server is gone. */
 function transfer(call: () => number): number {
   try {
-    return call() || exit(0);
+    return call() || leave();
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EINTR" ? 0 : exit(0);
+    return (error as NodeJS.ErrnoException).code === "EINTR" ? 0 : leave();
   }
 }
 
@@ -59,7 +65,7 @@ const bridge = createBridge({
 const fromServer = new Socket({ fd: descriptors.fromServer, writable: false });
 // Each message gets a turn of its own, so that the watchdog does not add up the work of several runs.
 readLines(fromServer, Number.POSITIVE_INFINITY, (line) => setImmediate(() => bridge.receive(JSON.parse(line) as Message)));
-fromServer.on("close", () => exit(0));
+fromServer.on("close", leave);
 
 // A service manager sends these to every process. The server still needs this one to finish the actions in progress.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
