@@ -1,4 +1,4 @@
-import { bucketCopy, lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
+import { bucketCopy, lightsout, listed, type Problem, type RuntimeContext, type Storm } from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
 import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
 
@@ -49,10 +49,14 @@ export async function stormProblem(
       hands: `Check the switches and the power that these machines share${ifAlive}`,
     };
   }
+  // This entry replaces their own, and checking a kubelet does not help them.
+  const silent = machines.filter((machine) => (talosOf(machine) ?? "silent") === "silent");
+  const ifSilent = silent.length > 0 ? `. Check the consoles, network and power of the unresponsive machines: ${listed(silent)}` : "";
   return {
     ...storm,
+    ...(silent.length > 0 && { why: [`No response from Talos on ${listed(silent)}`, ...shared].join("; ") }),
     what: `${count} stopped reporting to the cluster at once, but Talos responds on ${answering.length} of them. Recovery is paused`,
-    hands: "Check that their kubelets are running and can reach the Kubernetes API, and check the kubelet certificates and the clocks",
+    hands: `Check that their kubelets are running and can reach the Kubernetes API, and check the kubelet certificates and the clocks${ifSilent}`,
     commands: [lightsout("why", answering[0]), lightsout("doctor")],
   };
 }

@@ -16,6 +16,17 @@ test.for([
   expect(await ofKind(site, "storm")).toMatchObject([{ what: expect.stringMatching(what), hands: expect.stringMatching(hands) }]);
 });
 
+test("a storm of machines that mostly answer names those that do not", async () => {
+  const site = await startSite();
+  for (const name of ["w-02", "w-03"]) site.rig.world.machine(name).sickness.begin("dead-kubelet");
+  site.box.hang();
+  await site.pass(3);
+  const [storm] = await ofKind(site, "storm");
+  expect(storm.what).toMatch(/Talos responds on 2 of them/);
+  expect(storm.why).toMatch(/^No response from Talos on w-01(;|$)/);
+  expect(storm.hands).toMatch(/kubelet certificates.*unresponsive machines: w-01$/);
+});
+
 const shed = (entry) => setShed(entry, { why: "UPS rack is on battery", since: "2026-01-01T00:00:00.000Z" });
 const switchedOff = (entry) => ({ ...entry, want: "off" });
 
