@@ -16,6 +16,13 @@ export const forAWhile = (weight: number, what: string, set: (scene: Scene, mach
   tell: (happening) => `${happening.machine} ${what} ${forDuration(happening)}`,
 });
 
+/** Takes the network from a machine, or gives it back. */
+function cutOff({ observed, world }: Scene, machine: string, isCut: boolean): void {
+  world.machine(machine).isolate(isCut);
+  if (isCut) observed.cutOff.add(machine);
+  else observed.cutOff.delete(machine);
+}
+
 /** Puts a pod on a machine. In a pool that scales it leaves again, or else no machine would sleep any more. */
 function put({ later, world }: Scene, { lasts, machine }: Happening, pod: FakePod): void {
   const box = world.machine(machine);
@@ -57,21 +64,22 @@ export const byTheWorld = {
     },
     tell: ({ machine }) => `${machine} reboots by itself`,
   },
-  "is cut off": forAWhile(3, "cannot be reached, and is alive,", ({ world, observed }, machine, on) => {
-    observed.failed(machine);
-    world.machine(machine).isolate(on);
+  "is cut off": forAWhile(3, "cannot be reached, and is alive,", (scene, machine, on) => {
+    scene.observed.failed(machine);
+    cutOff(scene, machine, on);
   }),
   "a switch dies": {
     weight: 2,
-    happen({ world, observed, later }, { machine, lasts }) {
+    happen(scene, { machine, lasts }) {
+      const { world, observed, later } = scene;
       const { rack } = world.machine(machine).facts;
       const behind = world.machines().filter(({ facts }) => facts.rack === rack && facts.role === "worker");
       for (const each of behind) {
         observed.failed(each.name);
-        each.isolate();
+        cutOff(scene, each.name, true);
       }
       later(lasts, () => {
-        for (const each of behind) each.isolate(false);
+        for (const each of behind) cutOff(scene, each.name, false);
       });
     },
     tell: (happening) => `the switch of ${happening.machine} is dead ${forDuration(happening)}: every worker behind it is alive`,

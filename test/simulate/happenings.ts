@@ -5,6 +5,8 @@ import { whenRefused } from "./budgets.ts";
 import { onDemand } from "./demand.ts";
 import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
+import { inFaultyBmcs } from "./faulty-bmcs.ts";
+import { inFaultyFunctions } from "./faulty-functions.ts";
 import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
@@ -71,6 +73,8 @@ const kinds = {
   ...inSystems,
   ...byOthers,
   ...bySensors,
+  ...inFaultyFunctions,
+  ...inFaultyBmcs,
 };
 export type What = keyof typeof kinds;
 
@@ -271,7 +275,7 @@ export function withOthersWork(history: History): History {
   return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
-function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {
+export function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {
   const all = Object.entries(from).flatMap(([what, { larger, weight }]) =>
     Array.from({ length: larger && machines.length <= small ? 0 : weight }, () => what as What),
   );

@@ -1,6 +1,7 @@
 import { createAttention, createIncidents, createLedger, createSettings, type EventStore } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
+import { allClearIsTrue } from "./all-clear.ts";
 import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
 import type { CapacityJudge } from "./capacity.ts";
 import { createCauseJudge, namesItsCause } from "./causes.ts";
@@ -10,6 +11,7 @@ import type { MainsJudge } from "./mains.ts";
 import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Operator } from "./operator.ts";
+import type { PredictionJudge } from "./predictions.ts";
 import type { Process } from "./process.ts";
 import { jobInvariants } from "./proof.ts";
 import { createSystemJudge, keepsItsSystem } from "./systems.ts";
@@ -25,6 +27,8 @@ interface Judging {
   readonly mains: MainsJudge | undefined;
   readonly messages: MessageJudge | undefined;
   readonly operator: Operator | undefined;
+  readonly predictions: PredictionJudge | undefined;
+  readonly judgeAllClear: (() => Promise<string | undefined>) | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
@@ -104,6 +108,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
       });
     }
     wrong(keepsItsSystem, judgeSystems({ world, observed }));
+    if (judging.predictions) await judging.predictions.look();
+    if (judging.judgeAllClear) wrong(allClearIsTrue, await judging.judgeAllClear());
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
       /^(drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",

@@ -1,4 +1,4 @@
-import { type Duration, type Fact, functionsIn, milliseconds, type RunName } from "#events";
+import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
@@ -43,6 +43,8 @@ export interface SeenRun {
   /** When its order was accepted, or else when it began. `boot` is the machine's boot number at that time. */
   readonly asked: number;
   readonly boot: number;
+  /** Whether a person requested it, or approved its rollout. */
+  readonly isOrdered: boolean;
   /** Whether it was ordered with `--hard`. */
   readonly hard: boolean;
   /** When a person last approved or resumed it; 0 if nobody has. */
@@ -117,6 +119,8 @@ export interface Observed extends ExceptionCounter {
   frozen: number | undefined;
   /** Since when the STOP file has been there. */
   stopped: number | undefined;
+  /** Machines that run and have lost their network, which no power cycle helps. */
+  readonly cutOff: Set<string>;
   /** Machines whose Node a person has cordoned. */
   readonly cordoned: Set<string>;
   /** Machines whose recovery a person has ended. This covers only faults before that time. */
@@ -206,6 +210,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),
+    cutOff: new Set(),
     attested: new Set(),
     shutDownByHand: new Map(),
     frozen: undefined,
@@ -240,6 +245,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           chain: functionsIn(fact.event),
           asked: at,
           boot,
+          isOrdered: orderedBy(fact.event) !== undefined || fact.event.lsapproved !== undefined,
           hard,
           agreed: 0,
           acted: undefined,

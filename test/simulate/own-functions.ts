@@ -1,11 +1,13 @@
 import * as lo from "#functions/mod.ts";
+import { faultyFunctions } from "./faulty-functions.ts";
 import type { Kind } from "./happenings.ts";
 import { type requestInvariants, takesAway } from "./invariants.ts";
 import type { Observed, Sent } from "./observed.ts";
 import { ago } from "./story.ts";
 
-/** The two functions of the manual. */
+/** The two functions of the manual, and some with bugs. */
 export const ownFunctions = [
+  ...faultyFunctions,
   lo.defineFunction(
     { id: "nic-stuck", apiVersion: 2, on: lo.defineMachineEvent("nic-stuck"), skipIfRunning: true },
     async ({ event, step }) => {

@@ -4,7 +4,7 @@ import type { Chat } from "#adapters/chat/port.ts";
 import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
-import type { WhyPod } from "#adapters/operator/port.ts";
+import type { SiteStatus, WhyPod } from "#adapters/operator/port.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { parseConfig } from "#config/load.ts";
@@ -17,7 +17,7 @@ import { stormLimits } from "#config/wire/policy.ts";
 import { createSiteWorker } from "#config/wire/site-worker.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import { startWatchers } from "#config/wire/watchers.ts";
-import type { Accepted, Controller, EventStore, FunctionSpec, Guard, Incoming, RuntimeLog, Stop, Worker } from "#events";
+import { type Accepted, type Controller, type EventStore, type FunctionSpec, type Guard, type Incoming, type RuntimeLog, type Stop, type Worker, withinOr } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
@@ -121,6 +121,7 @@ export interface Sabotage {
   readonly controller?: (controller: Controller) => Controller;
   readonly chat?: (chat: Chat) => Chat;
   readonly talos?: (talos: TalosMachines) => TalosMachines;
+  readonly status?: (status: SiteStatus) => SiteStatus;
 }
 
 /** One process of Lightsout. */
@@ -134,6 +135,8 @@ export interface Process {
   type(command: string): Promise<Typed | undefined>;
   /** What `lightsout why pod` says about a pending pod. */
   whyPod(pod: string): Promise<WhyPod | undefined>;
+  /** What `lightsout status` shows. `undefined` if the process gives no answer. */
+  status(): Promise<SiteStatus | undefined>;
   readonly triggers: Triggers;
   /** Sets the offset of its wall clock. */
   setClock(offsetMs: number): void;
@@ -145,6 +148,9 @@ export interface Process {
   /** Reloads the configuration. As in the real program, the new worker starts before the old one stops. */
   reload(config: Config): Promise<void>;
 }
+
+/** The part of a process that a reload replaces. */
+type Serving = Pick<Process, "worker" | "submit" | "type" | "triggers" | "whyPod" | "status"> & { close: Stop };
 
 /** How often a process polls the site and renews its lease, in milliseconds. */
 export interface Pace {
@@ -209,7 +215,7 @@ export async function startProcess(options: {
   };
 
   let workers = 0;
-  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "type" | "triggers" | "whyPod"> & { close: Stop }> => {
+  const serve = async (config: Config): Promise<Serving> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
     const functions = withBudgets([...(await loadFunctions(undefined)), ...(options.own ?? [])], config).map((spec) => ({
@@ -273,6 +279,7 @@ export async function startProcess(options: {
       type: createTerminal({ ...operator, accept: (event) => options.onTyped(event, (id) => operator.accept({ ...event, id })) }, outside),
       triggers: openTriggers({ alertmanager }, { worker, inventory: ports.inventory, readinessOf }),
       whyPod: (pod) => operator.whyPod(pod),
+      status: () => operator.status().then(sabotage.status),
       async close() {
         for (const stop of stops) await stop();
       },
@@ -294,6 +301,8 @@ export async function startProcess(options: {
     submit: (...event) => serving.submit(...event),
     // A process that dies or stands still meanwhile gives no answer.
     whyPod: (pod) => Promise.race([serving.whyPod(pod), outside.sleep(1000).then(() => undefined)]),
+    // Its calls must not use up those after which the process is to die.
+    status: async () => (Number.isFinite(callsLeft) ? undefined : await withinOr(outside, 15_000, serving.status(), undefined)),
     type: (command) => Promise.race([serving.type(command), outside.sleep(20_000).then(() => undefined)]),
     setClock: (offsetMs) => clock.set(offsetMs),
     kill: () => die(life),

@@ -5,11 +5,12 @@ import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { whole } from "#test/whole.ts";
 import { describeCounts, type ExceptionCounts } from "./exceptions.ts";
+import { describePredictions, type PredictionCounts, sumPredictions, totalOf } from "./excuses.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /** Seeds from here on have every kind of happening. */
-const newestSeeds = 2_000_000;
+const newestSeeds = 3_000_000;
 
 /**
  * `npm run simulate -- --seed N --seeds K --days D` runs the whole program through K random histories, with one process per CPU. If a
@@ -78,6 +79,7 @@ for (let count = Math.min(seeds, availableParallelism()); count > 0; count -= 1)
 let acts = 0;
 let violations = 0;
 const counts: ExceptionCounts[] = [];
+const predictions: PredictionCounts[] = [];
 const told = new Set<string>();
 const answers = Array.from({ length: seeds }, (_, index) => ask({ history: wholeHistoryOf(seed + index, days) }));
 // Avoid unhandled rejections. The loop below throws the errors in order.
@@ -86,6 +88,7 @@ for (const answer of answers) {
   const { history, result } = await answer;
   acts += result.acts;
   counts.push(result.exceptions);
+  if (result.predictions) predictions.push(result.predictions);
   violations += result.violations.length;
   for (const violation of result.violations) {
     say(`✘ seed ${history.seed}: ${violation.invariant}: ${violation.what}`);
@@ -94,5 +97,8 @@ for (const answer of answers) {
   }
 }
 for (const line of describeCounts(counts)) say(line);
-say(JSON.stringify({ ok: violations === 0, seeds, days, acts, violations }));
+const predicted = sumPredictions(predictions);
+for (const line of ["", ...describePredictions(predicted)]) say(line);
+const [checked, excused] = [totalOf(predicted.checked), totalOf(predicted.excused)];
+say(JSON.stringify({ ok: violations === 0, seeds, days, acts, violations, predictions: { checked, excused } }));
 process.exit(violations === 0 ? 0 : 1);

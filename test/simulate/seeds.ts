@@ -14,6 +14,7 @@ import {
   withSickness,
   withSystems,
 } from "./happenings.ts";
+import { withFaultyBmcs, withOwnFunctions, withPredictions, withSpentBudgets } from "./predicted-faults.ts";
 import { withRollouts } from "./rollouts.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
@@ -37,6 +38,10 @@ const additions: readonly ((history: History) => History)[] = [
   withProofs,
   withOthersWork,
   withFastPaths,
+  withOwnFunctions,
+  withFaultyBmcs,
+  withSpentBudgets,
+  withPredictions,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -81,6 +81,7 @@ function repair(scene: Scene): void {
     host.neverBoots = false;
     system.faults.silent = false;
     Object.assign(bmc, { silent: false, answerMs: 0, latencyMs: 2000, losesAnswers: false, ignores: 0 });
+    Object.assign(bmc, { busyUntil: undefined, busyAfterMs: undefined, reads: undefined });
   }
 }
 

@@ -19,10 +19,12 @@ import { outletIds } from "#functions/probes/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
+import { createAllClearJudge } from "./all-clear.ts";
 import { badDayInvariants } from "./bad-days.ts";
 import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
 import type { ExceptionCounts } from "./exceptions.ts";
+import type { PredictionCounts } from "./excuses.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
@@ -40,6 +42,7 @@ import { fed } from "./outlets.ts";
 import { ownFunctionInvariants, ownFunctions } from "./own-functions.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
+import { createPredictionJudge, matchesPrediction } from "./predictions.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { proofInvariants } from "./proof.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
@@ -84,7 +87,9 @@ export interface History {
   readonly checks?: boolean;
   /** Its boot signals are calibrated, and one worker has `cutRestarting`. It needs the pace `leases`. */
   readonly fastPaths?: boolean;
-  /** The site has the two functions of the manual. */
+  /** Its readiness and its `status --check` are compared with what really happens. */
+  readonly predictions?: boolean;
+  /** The site has the two functions of the manual, and some with bugs. */
   readonly ownFunctions?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
@@ -106,6 +111,8 @@ export interface Result {
   /** Requests that reached machines. */
   readonly acts: number;
   readonly exceptions: ExceptionCounts;
+  /** Only for a history with `predictions`. */
+  readonly predictions?: PredictionCounts | undefined;
   /** Who did what, when. */
   readonly story: readonly string[];
 }
@@ -215,6 +222,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       own: history.ownFunctions ? ownFunctions : [],
       async onTyped({ type, data }, deliver) {
         const id = `typed-${++requests}`;
+        predictions?.heard(data as object);
         const accepted = await record(process, { type, data: data as object, id }, () => deliver(id));
         operator?.began(accepted.runs);
         return accepted;
@@ -279,6 +287,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const accept = (type: string, data: object, id: string, external: boolean | undefined) => {
     const process = processes.find(({ state }) => state === "up");
     if (!process) return;
+    if (!external) predictions?.heard(data);
     void record(process, { type, data, id }, () =>
       external ? process.worker.accept({ type, data, source: "people", origin: "external", id }) : process.submit(type, data, id),
     );
@@ -302,6 +311,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     unfinished: async () => createRuns(store).open(),
   };
   const operator = history.operator ? createOperator(scene, history.happenings, story, (what) => wrong(adviceWorks, what)) : undefined;
+  const predictions = history.predictions ? createPredictionJudge(scene, story, (what) => wrong(matchesPrediction, what)) : undefined;
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
   const judging = keepJudging({
@@ -310,6 +320,8 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     mains,
     messages,
     operator,
+    predictions,
+    judgeAllClear: history.predictions ? createAllClearJudge(scene) : undefined,
     clock,
     store,
     world,
@@ -327,8 +339,12 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   for (const happening of history.happenings) {
     if (!(await pass(happening.at * 1000 - clock.mono()))) break;
     const { happen, tell } = kindOf(happening.what);
-    story.tell("!", tell(happening));
-    happen(scene, happening);
+    const play = () => {
+      story.tell("!", tell(happening));
+      happen(scene, happening);
+    };
+    if (predictions) await predictions.around(play);
+    else play();
   }
   if (await pass(history.days * 86_400_000 - clock.mono()))
     wrong("every state has a command that ends it, and nothing of ours is left over", await settle(scene, story, pass));
@@ -337,7 +353,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   for (const process of processes) process.kill();
   clock.kill();
   rmSync(stopFile, { force: true });
-  return { violations, acts: observed.sent.length, exceptions: observed.exceptions, story: story.lines() };
+  return { violations, acts: observed.sent.length, exceptions: observed.exceptions, predictions: predictions?.counts, story: story.lines() };
 }
 
 /** Records a passed drill for every machine with a BMC or proven outlets, because trust `auto` requires one. */

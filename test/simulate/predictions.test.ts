@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import type { Guard } from "#events";
+import { wait } from "#functions/rules/verdict.ts";
+import { allClearIsTrue } from "./all-clear.ts";
+import { describePredictions, sumPredictions } from "./excuses.ts";
+import type { Happening } from "./happenings.ts";
+import { happening } from "./kept.ts";
+import { matchesPrediction } from "./predictions.ts";
+import type { Sabotage } from "./process.ts";
+import { without } from "./sabotage.ts";
+import { type History, simulate } from "./simulation.ts";
+
+const historyWith = (...happenings: readonly Happening[]): History => ({
+  ...{ seed: 1, days: 0.025, machines: 6, processes: 1, predictions: true, ownFunctions: true },
+  happenings,
+});
+const before = (what: Happening["what"], nth = 0, lasts = 3600) => happening(300, what, "worker-1", lasts, nth);
+const hang = happening(900, "hangs", "worker-1");
+
+test.for([
+  ["recover", []],
+  ["ask", [before("trust")]],
+  ["blocked", [before("hold")]],
+] as const)("the prediction %s is checked", async ([state, happenings]) => {
+  const { predictions, story, violations } = await simulate(historyWith(...happenings, hang));
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(predictions).toEqual({ checked: { [state]: 1 }, excused: {}, matchedAnyway: 0 });
+});
+
+test.for([
+  ["person", happening(920, "hold", "worker-1", 3600)],
+  ["second-fault", happening(920, "its BMC is silent", "worker-1", 3600)],
+  ["hidden-fault", happening(920, "does not boot", "worker-1", 3600)],
+] as const)("a prediction is excused as %s", async ([excuse, other]) => {
+  const { predictions, violations } = await simulate(historyWith(hang, other), { only: matchesPrediction });
+  expect(violations).toEqual([]);
+  expect(predictions).toEqual({ checked: {}, excused: { [excuse]: 1 }, matchedAnyway: 0 });
+});
+
+test("what happens to another worker's BMC, and a hold on that worker, excuse nothing", async () => {
+  const others = [happening(910, "its BMC is silent", "worker-2", 600), happening(920, "hold", "worker-2", 600)];
+  expect((await simulate(historyWith(hang, ...others))).predictions?.checked).toEqual({ recover: 1 });
+});
+
+/** Runs have this guard, and readiness knows nothing of it. */
+const unknownGuard: Guard = { name: "unknown", check: async () => wait("it is never the right time") };
+const withUnknownGuard: Sabotage = { guards: (guards) => [unknownGuard, ...guards] };
+const claimsProtection: Sabotage = { status: (status) => ({ ...status, unprotected: [] }) };
+
+test.for([
+  ["recover, and is held back", [], withUnknownGuard],
+  ["recover, and asks", [before("trust")], claimsProtection],
+  ["ask, and does not", [before("trust")], without("trust")],
+  ["blocked, and power-cycles", [before("another controller works on it", 1)], without("maintenance")],
+] as const)("the judge finds a program that predicts %s", async ([, happenings, sabotage]) => {
+  const { violations } = await simulate(historyWith(...happenings, hang), { only: matchesPrediction, sabotage });
+  expect(violations).toMatchObject([{ invariant: matchesPrediction }]);
+});
+
+const alwaysOk: Sabotage = { status: (status) => ({ ...status, ok: true }) };
+
+test.for([
+  ["down", before("loses power")],
+  ["cordoned by Lightsout", before("a faulty function is called", 1)],
+] as const)("the judge finds an all-clear while a machine is %s", async ([trouble, fault]) => {
+  const { violations } = await simulate(historyWith(fault), { only: allClearIsTrue, sabotage: alwaysOk });
+  expect(violations).toMatchObject([{ what: expect.stringContaining(`worker-1 is ${trouble}`) }]);
+  expect((await simulate(historyWith(fault))).violations).toEqual([]);
+});
+
+test("an all-clear is true while a machine is off on request", async () => {
+  expect((await simulate(historyWith(before("off")), { sabotage: alwaysOk })).violations).toEqual([]);
+});
+
+test("the table adds up the histories, and lists unused excuses", () => {
+  const one = { checked: { recover: 2, ask: 1 }, excused: { person: 2 }, matchedAnyway: 1 };
+  const table = describePredictions(sumPredictions([one, one])).join("\n");
+  expect(table).toMatch(/^Predictions checked: 6\n +recover +4\n +ask +2\nPredictions excused: 4, of which 2 matched anyway$/m);
+  expect(table).toMatch(/^ +person +4 /m);
+  expect(table).toMatch(/^ +hidden-fault +0 /m);
+});

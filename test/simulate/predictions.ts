@@ -1,0 +1,133 @@
+import type { Readiness, SiteStatus } from "#adapters/operator/port.ts";
+import { isRecovery } from "#events";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import { isMeantToServe } from "./causes.ts";
+import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
+import { switches } from "./invariants.ts";
+import type { Scene } from "./scene.ts";
+import { ago, type Story } from "./story.ts";
+
+export const matchesPrediction = "the outcome of a failure matches the readiness before it";
+
+const minuteMs = 60_000;
+/** Enough for the longest grace period, a power cycle, a slow boot and the checks. */
+const outcomeMs = 15 * minuteMs;
+/** A recovery would have begun by then. It is shorter than the operator's delay, so that the operator spoils no prediction. */
+const quietMs = 9 * minuteMs;
+
+/** What has happened to a machine since its failure. */
+interface Outcome {
+  /** Lightsout has switched its power without an approval. */
+  readonly isSwitched: boolean;
+  /** It serves, without a mark of ours. */
+  readonly isBack: boolean;
+  /** It was power-cycled and runs, but the network that it lost is still gone. */
+  readonly isStillCutOff: boolean;
+  readonly isAsking: boolean;
+  /** It is off, and Lightsout has not switched it off. */
+  readonly isFoundOff: boolean;
+  readonly ageMs: number;
+}
+
+type Verdict = "matches" | "differs" | undefined;
+
+const notRecovered = ({ ageMs, isBack, isSwitched }: Outcome): Verdict =>
+  isSwitched ? "differs" : isBack || ageMs >= quietMs ? "matches" : undefined;
+const inTime = (isMet: boolean, { ageMs }: Outcome): Verdict => (isMet ? "matches" : ageMs >= outcomeMs ? "differs" : undefined);
+
+/** What each state promises. A machine may always come back by itself. */
+const promises: Readonly<Record<Exclude<Readiness["state"], "unknown">, (outcome: Outcome) => Verdict>> = {
+  // Someone may be working on a machine that is found off, so its recovery asks.
+  recover: (outcome) => inTime(outcome.isBack || outcome.isStillCutOff || (outcome.isFoundOff && outcome.isAsking), outcome),
+  ask: (outcome) => (outcome.isSwitched ? "differs" : inTime(outcome.isBack || outcome.isAsking, outcome)),
+  observe: notRecovered,
+  blocked: notRecovered,
+};
+
+/** Asks a running process for the status, as a monitor does. */
+export async function statusNow({ processes }: Pick<Scene, "processes">): Promise<SiteStatus | undefined> {
+  return await processes.find(({ state }) => state === "up")?.status();
+}
+
+/** Records the readiness of a serving machine before each of its failures, and compares the outcome with it. */
+export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: string) => void) {
+  const { observed, world } = scene;
+  const excuses = createExcuses(scene);
+  const counts: PredictionCounts = { checked: {}, excused: {}, matchedAnyway: 0 };
+  const open = new Set<Prediction>();
+
+  const serves = ({ isReady, name, node }: FakeMachine): boolean =>
+    isReady() && node.exists && node.taintedAt === undefined && (!node.unschedulable || observed.cordoned.has(name));
+
+  const outcomeOf = ({ at, box, offs }: Prediction, asking: ReadonlySet<string>): Outcome => {
+    const sent = observed.sent.filter((one) => one.at >= at && one.machine === box.name && switches.has(one.verb));
+    return {
+      isSwitched: sent.some(({ run }) => !observed.runs.get(run)?.agreed),
+      isBack: serves(box),
+      isStillCutOff: observed.cutOff.has(box.name) && box.did.off > offs && box.power() === "on",
+      isAsking: asking.has(box.name),
+      isFoundOff: box.power() === "off" && sent.length === 0,
+      ageMs: observed.now() - at,
+    };
+  };
+
+  const excuse = (name: Excuse): void => {
+    counts.excused[name] = (counts.excused[name] ?? 0) + 1;
+  };
+
+  const close = (prediction: Prediction, verdict: Verdict, outcome: Outcome): void => {
+    const { box, readiness } = prediction;
+    open.delete(prediction);
+    const excused = excuses.of(prediction);
+    const predicted = `${readiness.state}${readiness.code ? ` (${readiness.code})` : ""}`;
+    story.tell("judge", `${box.name} was predicted as ${predicted}, and the outcome ${verdict}${excused ? ` (excused: ${excused})` : ""}`);
+    if (excused) {
+      excuse(excused);
+      if (verdict === "matches") counts.matchedAnyway += 1;
+      return;
+    }
+    counts.checked[readiness.state] = (counts.checked[readiness.state] ?? 0) + 1;
+    if (verdict === "differs") wrong(`${box.name} was predicted as ${predicted}, and ${ago(outcome.ageMs)} after its failure ${describe(outcome)}`);
+  };
+
+  return {
+    counts,
+    /** Records that Lightsout has received an event from a person. */
+    heard: excuses.heard,
+    /** Lets something happen, and opens a prediction for each serving machine that it makes fail. */
+    async around(happen: () => void): Promise<void> {
+      const status = await statusNow(scene);
+      const serving = world.machines().filter((box) => serves(box) && isMeantToServe(box, scene));
+      const known = observed.failures.length;
+      excuses.look();
+      happen();
+      excuses.look();
+      const failed = new Set(observed.failures.slice(known).map(({ machine }) => machine));
+      for (const box of serving.filter(({ name }) => failed.has(name))) {
+        const readiness: Readiness = status?.unprotected.find(({ machines }) => machines.includes(box.name)) ?? { state: "recover" };
+        if (box.up()) excuse("still-answers");
+        else if (!status || readiness.state === "unknown") excuse("no-prediction");
+        else open.add({ at: observed.now(), box, offs: box.did.off, readiness: { ...readiness, state: readiness.state } });
+      }
+    },
+    /** Called each minute. */
+    async look(): Promise<void> {
+      excuses.look();
+      if (open.size === 0) return;
+      const runs = await scene.unfinished();
+      const asking = new Set(runs.flatMap(({ event, key, status }) => (status === "asking" && isRecovery(event.type) ? key : [])));
+      for (const prediction of open) {
+        const outcome = outcomeOf(prediction, asking);
+        const verdict = promises[prediction.readiness.state](outcome);
+        if (verdict) close(prediction, verdict, outcome);
+      }
+    },
+  };
+}
+
+export type PredictionJudge = ReturnType<typeof createPredictionJudge>;
+
+function describe({ isAsking, isBack, isSwitched }: Outcome): string {
+  const acted = isSwitched ? "its power was switched without approval" : "its power was not switched";
+  return `${acted}, ${isAsking ? "its recovery asks" : "nobody is asked"}, and it ${isBack ? "serves" : "does not serve"}`;
+}
