@@ -6,7 +6,10 @@ const onMachine = (id: string) => ({ id, apiVersion: 2, on: lo.defineMachineEven
 const withCordon = { uses: ["inventory", "power", "cluster", "talos"], acts: ["cordon", "force-off", "power-on"], aim: "on" } as const;
 const rounds = 6;
 
-/** Functions of a site that have bugs. Each handles the event of its own name. */
+/**
+ * Functions of a site that have bugs. Each handles the event of its own name. They run without their child process, so they avoid what only
+ * that can contain: a hang outside a step, and an unhandled rejection.
+ */
 export const faultyFunctions = [
   lo.defineFunction(onMachine("throws"), async ({ step }) => {
     await step.run("look it up", () => Promise.reject(new TypeError("a property of undefined was read")));
@@ -20,14 +23,15 @@ export const faultyFunctions = [
     await step.act("power off", lo.forceOff(event.data.machine, ports));
     throw new TypeError("a property of undefined was read");
   }),
-  lo.defineFunction({ ...onMachine("hangs-with-claim"), ...withCordon }, forEver),
+  lo.defineFunction({ ...onMachine("hangs-with-claim"), ...withCordon }, async ({ step }) => {
+    await step.until("another system answers", async () => false, { every: "1m", within: "50m" });
+  }),
   lo.defineFunction({ ...onMachine("hangs-after-cordon"), ...withCordon }, async ({ event, step, ports }) => {
     await lo.takeOutOfService(event.data.machine, step, ports, false);
     await step.run("ask another system", forEver);
   }),
   lo.defineFunction(onMachine("forgets-await"), async ({ event, step }) => {
-    void step.restart("restart", event.data.machine);
-    void step.restart("restart again", event.data.machine);
+    for (const name of ["restart", "restart again"]) step.restart(name, event.data.machine).catch(() => undefined);
   }),
   lo.defineFunction({ ...onMachine("restarts-again"), timeout: "3h" }, async ({ event, step }) => {
     for (let round = 1; round <= rounds; round += 1) await step.restart(`restart ${round}`, event.data.machine);

@@ -1,7 +1,6 @@
 import type { Readiness, SiteStatus } from "#adapters/operator/port.ts";
 import { isRecovery } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import { isMeantToServe } from "./causes.ts";
 import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
 import { switches } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
@@ -97,7 +96,7 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
     /** Lets something happen, and opens a prediction for each serving machine that it makes fail. */
     async around(happen: () => void): Promise<void> {
       const status = await statusNow(scene);
-      const serving = world.machines().filter((box) => serves(box) && isMeantToServe(box, scene));
+      const serving = world.machines().filter(serves);
       const known = observed.failures.length;
       excuses.look();
       happen();
