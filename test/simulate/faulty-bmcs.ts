@@ -27,6 +27,7 @@ export const inFaultyBmcs = {
       if (facts.bmc?.kind !== "redfish" || bmc.reads || !isReady() || !before.includes("up") || !canBeExposed()) return;
       bmc.reads = { state: "off", raw: "Off" };
       const begunAt = observed.now();
+      observed.liedAt.set(machine, begunAt);
       const watch = (): void => {
         const seconds = (observed.now() - begunAt) / 1000;
         // A lie that nothing could expose fools every check, which is a documented limit. So such a lie ends.

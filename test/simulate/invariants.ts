@@ -27,6 +27,9 @@ const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 export const isHandled = (machine: string, { runs }: Shown): boolean =>
   runs.some(({ function: name, key, status }) => key === machine && status !== "finished" && !bookkeepers.includes(name));
 
+/** Whether a request takes a machine down for one of the site's own functions. */
+export const isOwnRestart = ({ run, verb }: Sent, { runs }: Observed): boolean => takesAway.has(verb) && runs.get(run)?.isOfSite === true;
+
 /** When the newest reason arose to restart a machine unasked: a fault, an order, a yes, or a rollout that took it from service. */
 export function newestReason({ machine, run }: Sent, observed: Observed): number {
   const isOfRollout = (one: Sent) => one.machine === machine && one.served && ["upgrade", "config-apply"].includes(one.function);
@@ -297,13 +300,20 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
           .filter(({ at, function: name, machine: on }) => by.includes(name) && at > observed.now() - windowMs && (machine ?? on) === on)
           .map(({ run }) => run),
       ).size;
+    // A site's functions use a machine's budget too, but a recovery or repair remains after them.
+    const spentBySite = (machine: string): number => {
+      const restarts = observed.sent.filter((one) => one.machine === machine && switches.has(one.verb));
+      const last = restarts.findLastIndex((one) => [...useBudget, "revive"].includes(one.function));
+      const before = restarts.slice(0, Math.max(0, last)).filter((one) => isOwnRestart(one, observed));
+      return new Set(before.map(({ run }) => run)).size;
+    };
     // Allow 20 extra minutes: a run checks its budget only every few minutes, and its clock may be wrong.
     const inDay = 24 * hourMs + 20 * minuteMs;
     for (const { guard, key, reason, status } of runs) {
       if (status !== "waiting" || guard !== "budget") continue;
       const ofFleet = reason.startsWith("budget: the fleet");
       const alike = reason.includes("budget for GPUs") ? ["gpu-repair", "reboot-request"] : ["node-lost", "repair", "revive"];
-      const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key);
+      const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key) + spentBySite(key);
       if (recoveries < (ofFleet ? 4 : 2)) return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
     }
     return undefined;

@@ -58,7 +58,9 @@ export async function keepJudging(judging: Judging): Promise<void> {
     // A worker that takes over from a dead one may publish its last event again. The same id starts no second run.
     if (type !== "machine-found-off" || foundOff.get(subject)?.id === id) return;
     const [before, starts] = [foundOff.get(subject), world.machine(subject).did.on];
-    if (before?.starts === starts && before.at > (observed.lastFaultAt.get(subject) ?? 0))
+    // Each new lie of a BMC is news.
+    const newestCause = Math.max(observed.lastFaultAt.get(subject) ?? 0, observed.liedAt.get(subject) ?? 0);
+    if (before?.starts === starts && before.at > newestCause)
       wrong("news is told once", `${subject} is told to be off a second time`);
     foundOff.set(subject, { id, at: clock.mono(), starts });
   });

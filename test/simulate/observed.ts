@@ -3,6 +3,7 @@ import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
+import { ownFunctions } from "./own-functions.ts";
 
 /** A request that reached a machine, and the machine's state at that time. */
 export interface Sent {
@@ -38,8 +39,8 @@ export interface Down {
 export interface SeenRun {
   readonly function: string;
   readonly machine: string;
-  /** The functions that its event has passed through. */
-  readonly chain: readonly string[];
+  /** It is one of the site's own functions, or its event has passed through one. */
+  readonly isOfSite: boolean;
   /** When its order was accepted, or else when it began. `boot` is the machine's boot number at that time. */
   readonly asked: number;
   readonly boot: number;
@@ -104,6 +105,8 @@ export interface Observed extends ExceptionCounter {
   readonly lastFaultAt: ReadonlyMap<string, number>;
   /** When the configuration of each machine last became one that Talos refuses. */
   readonly mistakenAt: Map<string, number>;
+  /** When the BMC of each machine last began to report a false Off. */
+  readonly liedAt: Map<string, number>;
   /** All faults of machines, oldest first. */
   readonly failures: readonly { readonly machine: string; readonly at: number }[];
   readonly gpuFailures: GpuFailed[];
@@ -206,6 +209,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     ...createExceptionCounter(),
     now,
     mistakenAt: new Map(),
+    liedAt: new Map(),
     gpuFailures: [],
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     pool: createObservedPool(() => observed, world, ups),
@@ -242,7 +246,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         runs.set(run, {
           function: name,
           machine,
-          chain: functionsIn(fact.event),
+          isOfSite: [name, ...functionsIn(fact.event)].some((id) => ownFunctions.some((spec) => spec.id === id)),
           asked: at,
           boot,
           isOrdered: orderedBy(fact.event) !== undefined || fact.event.lsapproved !== undefined,

@@ -1,8 +1,8 @@
 import * as lo from "#functions/mod.ts";
 import { faultyFunctions } from "./faulty-functions.ts";
 import type { Kind } from "./happenings.ts";
-import { type requestInvariants, takesAway } from "./invariants.ts";
-import type { Observed, Sent } from "./observed.ts";
+import { isOwnRestart, type requestInvariants } from "./invariants.ts";
+import type { Sent } from "./observed.ts";
 import { ago } from "./story.ts";
 
 /** The two functions of the manual, and some with bugs. */
@@ -48,11 +48,6 @@ export const bySensors = {
     tell: ({ machine, nth }) => `a sensor sends ${eventOf(nth)} for ${machine}, three times`,
   },
 } satisfies Record<string, Kind>;
-
-function isOwnRestart({ function: name, run, verb }: Sent, { runs }: Observed): boolean {
-  const causes = [name, ...(runs.get(run)?.chain ?? [])];
-  return takesAway.has(verb) && ownFunctions.some(({ id }) => causes.includes(id));
-}
 
 /** @param maxUnavailable that of the site */
 export const ownFunctionInvariants = (maxUnavailable = 1): typeof requestInvariants => ({
