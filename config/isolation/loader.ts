@@ -2,7 +2,8 @@
 import { createMemoryStore, type FunctionSpec, systemClock } from "#events";
 import { folderVersion, functionFiles } from "../wire/function-files.ts";
 import { digestOf } from "../wire/function-sources.ts";
-import { openSiteCode, type SiteCode, type SiteCodeConfig, type SiteCodeSurroundings } from "./site-code.ts";
+import { openSiteCode, type SiteCode, type SiteCodeConfig } from "./site-code.ts";
+import type { SiteCodeSurroundings } from "./surroundings.ts";
 
 /** Loads the functions of one configuration. Each result must be closed. */
 export type SiteCodeLoader = (config: SiteCodeConfig, surroundings: SiteCodeSurroundings) => Promise<SiteCode>;
@@ -29,17 +30,20 @@ export function createSiteCodeLoader(): SiteCodeLoader {
       ...surroundings,
       log: { note: (...args) => latest.surroundings.log.note(...args) },
       machineCount: () => latest.surroundings.machineCount(),
+      mask: (text) => latest.surroundings.mask(text),
     });
     const before = inUse?.code.failures;
     const [, failure] = code.failures.entries().find(([file]) => before && !before.has(file) && !code.wasDisabled(file)) ?? [];
     if (!failure) return { code, version, latest, users: 0 };
     await code.close();
-    throw failure;
+    throw Object.assign(failure, { message: surroundings.mask(failure.message) });
   }
 
   return async (config, surroundings) => {
     const { functionLimits, functions } = config;
-    const version = JSON.stringify(functions && [functions, folderVersion(functions), functionFiles(functions).map(digestOf), functionLimits]);
+    const version = JSON.stringify(
+      functions && [functions, folderVersion(functions), functionFiles(functions).map(digestOf), functionLimits],
+    );
     const opened = inUse && inUse.version === version && inUse.code.failures.size === 0 ? inUse : await open(config, surroundings, version);
     opened.users += 1;
     return {
@@ -63,7 +67,8 @@ export async function withSiteFunctions<Result>(
   use: (functions: readonly FunctionSpec[]) => Result | Promise<Result>,
 ): Promise<Result> {
   const store = createMemoryStore({ clock: systemClock });
-  const code = await openSiteCode(config, { store, clock: systemClock, log: { note: () => undefined }, machineCount: () => 0 });
+  const unobserved = { log: { note: () => undefined }, machineCount: () => 0, mask: String };
+  const code = await openSiteCode(config, { store, clock: systemClock, ...unobserved });
   try {
     const [failure] = code.failures.values();
     if (failure) throw failure;

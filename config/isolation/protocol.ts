@@ -78,6 +78,8 @@ export interface RunRequest {
   /** Changes with the inventory, so that the child copies its machines only once. */
   readonly inventoryId: number;
   readonly machineCount: number;
+  /** Says that the code has looked for a port that it does not list, so that the error that follows can be explained. */
+  missedPort(name: string): void;
   /** Aborts when the server no longer waits for the run. */
   readonly abandoned: AbortSignal;
 }

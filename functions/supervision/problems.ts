@@ -14,14 +14,17 @@ import {
 import { type OpenFailure, openFailure } from "./failures.ts";
 import { fileProblem } from "./file-problems.ts";
 import { faultsRecord } from "./records.ts";
+import { followRefusedRequests } from "./refused-requests.ts";
 import { followResults } from "./results.ts";
 
 /** How long a stopped loop or a refused restart stays listed. */
 const refusalMs = 12 * 3_600_000;
 
-/** Finds paused built-in functions, failing functions, stopped loops, and restarts that a budget refused. */
-export function functionProblems({ clock, picture, specs, store }: BaseContext): ProblemSource {
-  const readResults = followResults(store);
+/** Finds paused built-in functions, functions that fail or are disabled, stopped loops, and refused requests. */
+export function functionProblems(runtime: BaseContext): ProblemSource {
+  const { clock, picture, specs, store } = runtime;
+  const requests = followRefusedRequests(runtime);
+  const readResults = followResults(store, requests.note);
   const byId = new Map(specs.map((spec) => [spec.id, spec]));
   return async () => {
     const [results, pauseOf, faults = {}] = await Promise.all([readResults(), pausesIn(picture), faultsRecord.inPicture(picture)]);
@@ -41,6 +44,7 @@ export function functionProblems({ clock, picture, specs, store }: BaseContext):
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
       ...specs.flatMap((spec) => ofFailure(spec.id, openFailure(spec, results, pauseOf(spec.id), clock.now()))),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
+      ...requests.problems((run, by) => isOpen(run, refusalMs) && !pauseOf(by)?.isPaused && (pauseOf(by)?.since ?? "") <= run.updatedAt),
     ];
   };
 }

@@ -2,6 +2,8 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type Duration, isDuration, isObject, LightsoutError, milliseconds, type Step } from "#events";
 import { siteLocationOf, withFrame } from "#events/runtime/run/faults.ts";
+import { watchMissing } from "#events/runtime/run/unlisted-ports.ts";
+import { portNames } from "#functions/define.ts";
 import type { ChildApi, RunRequest } from "../protocol.ts";
 import type { Owner, Owners } from "./owners.ts";
 
@@ -55,7 +57,7 @@ function watchSteps(remote: object, owner: Owner, owners: Owners): WatchedSteps 
 }
 
 export async function runEntry(
-  { abandoned, context, file, inventoryId, machineCount }: RunRequest,
+  { abandoned, context, file, inventoryId, machineCount, missedPort }: RunRequest,
   entry: (context: never) => unknown,
   owners: Owners,
 ): ReturnType<ChildApi["run"]> {
@@ -72,7 +74,8 @@ export async function runEntry(
 
   const steps = watchSteps(context.step, owner, owners);
   const { inventory } = context.ports as { readonly inventory?: Inventory };
-  const ports = { ...context.ports, ...(inventory && { inventory: withKeptMachines(inventory, inventoryId) }) };
+  const listed = { ...context.ports, ...(inventory && { inventory: withKeptMachines(inventory, inventoryId) }) };
+  const ports = watchMissing(listed, (name) => portNames.includes(name) && missedPort(name));
   const work = async (): Promise<unknown> => {
     const value = await entry({ ...context, step: steps.step, ports } as never);
     const open = steps.open();

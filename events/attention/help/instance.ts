@@ -18,7 +18,8 @@ export const instanceHelp = {
     ],
   },
   "function-fault": {
-    meaning: "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
+    meaning:
+      "Your code failed outside a run, or its process was killed and started again. This is listed for a day, or until the code changes.",
     causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
     steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
   },
@@ -44,6 +45,14 @@ export const instanceHelp = {
     steps: [
       step("See the refused request", "lightsout show <run>"),
       step("Pause the function until you have fixed the cause", "lightsout functions pause <function>"),
+    ],
+  },
+  "function-refused": {
+    meaning: "One of your functions requested an action, such as a power-off, and Lightsout did not carry it out.",
+    causes: "A hold, a quarantine, an operator's power command or another guard refused it, or it could not start in time.",
+    steps: [
+      step("Read the reason, and run the command that it names if the action is still needed", "lightsout show <run>"),
+      step("Pause the function if it should not have made the request", "lightsout functions pause <function>"),
     ],
   },
   store: {

@@ -12,6 +12,7 @@ import { isWaitingInStep, noteExecuting } from "./crashes.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
 import { withSlot } from "./slots.ts";
+import { explainPortError } from "./unlisted-ports.ts";
 import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
@@ -232,7 +233,11 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
     const isPartOfWait = isWaitingInStep(context.journal.entries);
-    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe, { isPartOfWait }).catch(unobserved);
+    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe, { isPartOfWait }).catch((error: unknown) => {
+      const mistake = explainPortError(context, error);
+      if (mistake) throw mistake;
+      return unobserved(error);
+    });
     if (seen.is !== "cannot-tell") return seen;
     context.control.boundary();
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
