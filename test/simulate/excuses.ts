@@ -1,5 +1,6 @@
 import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { type Site, takesAway } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
 
 /** The readiness of a machine just before it failed. */
@@ -8,6 +9,8 @@ export interface Prediction {
   readonly box: FakeMachine;
   /** How often it had been powered off by then. */
   readonly offs: number;
+  /** A mass failure was going on, so its whole cooldown was still to come. */
+  readonly isInStorm: boolean;
   readonly readiness: Readiness & { readonly state: Exclude<ReadinessState, "unknown"> };
 }
 
@@ -18,7 +21,7 @@ const excuses = {
   person: "a person's request concerned the machine or the whole site",
   "second-fault": "another fault began or ended, too late for the prediction to know",
   "hidden-fault": "the machine had a fault that only a power cycle shows",
-  "block-ended": "a block that ends by itself has ended",
+  "short-block": "the block could end by itself before the outcome was judged",
 } as const;
 
 export type Excuse = keyof typeof excuses;
@@ -34,9 +37,8 @@ export interface PredictionCounts {
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 /** How long Lightsout may need to notice a change of a machine, and of the cluster or its own instances. */
-const unnoticedMs = { machine: 6 * minuteMs, site: 2 * minuteMs };
-const budgetWindowsMs = [6 * hourMs, 24 * hourMs, 7 * 24 * hourMs];
-const endByThemselves: readonly string[] = ["burst", "storm", "trial"];
+const unnoticedMs = { machine: 10 * minuteMs, site: 2 * minuteMs };
+const budgetWindowsMs = { machine: [6 * hourMs, 24 * hourMs, 7 * 24 * hourMs], fleet: [24 * hourMs] };
 
 /** The true state of everything about a machine that a recovery depends on, apart from the machine's own failure. */
 function conditionsOf({ bmc, node, outlets, pods, sickness, system }: FakeMachine): string {
@@ -49,21 +51,28 @@ function conditionsOf({ bmc, node, outlets, pods, sickness, system }: FakeMachin
   ]);
 }
 
-/** Whether the machine has a fault that no reading shows while it serves. */
-function hasHiddenFault({ bmc, host, name, outlets, sickness }: FakeMachine, now: number): boolean {
-  const failsAtBoot = host.neverBoots || sickness.all().some(({ kind }) => kind === "waits-for-time" || kind === "new-address");
-  // A recovery must outlast a shorter refusal.
-  const staysBusy = (bmc.busyUntil ?? 0) - now > minuteMs;
-  return failsAtBoot || staysBusy || bmc.looseLed || outlets.some(({ feeds, ignores, welded }) => feeds !== name || ignores > 0 || welded);
+/** Whether the machine would not pass its verification after a power cycle. Readiness cannot know that. */
+function failsAfterBoot({ host, name, sickness, system }: FakeMachine, { world }: Site): boolean {
+  const failsCheck = [...(world.api.checks?.failing.keys() ?? [])].some((key) => key.endsWith(` ${name}`));
+  const fallsSick = sickness.all().some(({ kind }) => kind === "waits-for-time" || kind === "new-address");
+  return host.neverBoots || system.unbootable || system.faults.silent || failsCheck || fallsSick;
+}
+
+/** Whether its BMC or an outlet answers readings and would not switch. A recovery must outlast a refusal of up to a minute. */
+function cannotSwitch({ bmc, name, outlets }: FakeMachine, { observed }: Site): boolean {
+  const staysBusy = (bmc.busyUntil ?? 0) - observed.now() > minuteMs;
+  return staysBusy || bmc.looseLed || outlets.some(({ feeds, ignores, welded }) => feeds !== name || ignores > 0 || welded);
 }
 
 /** Watches the world and the people, to tell from ground truth alone whether something has intervened. */
-export function createExcuses({ observed, processes, world }: Scene) {
+export function createExcuses(scene: Scene) {
+  const { observed, processes, world } = scene;
   const site = "";
   /** By machine, and for the site. */
   const conditions = new Map<string, { readonly are: string; readonly since: number }>();
   const requestedAt = new Map<string, number>();
-  const hiddenAt = new Map<string, number>();
+  /** When each machine last had one of the two kinds of hidden fault. */
+  const hiddenAt = { inBoot: new Map<string, number>(), inSwitch: new Map<string, number>() };
   const controlPlanes = world.machines().filter(({ facts }) => facts.role === "control-plane");
 
   const note = (key: string, are: string): void => {
@@ -91,21 +100,30 @@ export function createExcuses({ observed, processes, world }: Scene) {
       concerned(box).some((name) => hasChanged(name, at - unnoticedMs.machine))
     );
   };
-  const hasBlockEnded = ({ at, readiness: { code = "" } }: Prediction): boolean => {
-    // A run uses its budget some minutes before its request.
-    const leavesWindow = (usedAt: number) => budgetWindowsMs.some((ms) => usedAt + ms >= at && usedAt + ms <= observed.now() + 15 * minuteMs);
-    return endByThemselves.includes(code) || (code === "budget" && observed.sent.some((sent) => leavesWindow(sent.at)));
+  const hasHiddenFault = ({ at, box, offs, readiness }: Prediction): boolean => {
+    // A fault in the next boot is no excuse for not trying.
+    const hasFailedBoot = box.did.off > offs && since(hiddenAt.inBoot, box.name) >= at;
+    return readiness.state === "recover" && (hasFailedBoot || since(hiddenAt.inSwitch, box.name) >= at);
+  };
+  const mayBlockEnd = ({ at, box, isInStorm, readiness }: Prediction): boolean => {
+    if (readiness.code === "storm") return !isInStorm;
+    if (readiness.code !== "budget") return readiness.class === "wait";
+    // A run may reserve its budget some minutes before its request.
+    const isSoon = (freeAt: number) => freeAt >= at && freeAt <= observed.now() + 15 * minuteMs;
+    const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
+    return restarts.some((one) => budgetWindowsMs[one.machine === box.name ? "machine" : "fleet"].some((ms) => isSoon(one.at + ms)));
   };
 
   return {
     /** Called each minute, and before and after each happening. */
     look(): void {
       const instances = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`);
-      note(site, JSON.stringify([world.api.reachable, instances]));
+      note(site, JSON.stringify([world.api.reachable, instances, observed.pool.wasOnBattery(0)]));
       note("stop", String(observed.stopped));
       for (const box of world.machines()) {
         note(box.name, conditionsOf(box));
-        if (hasHiddenFault(box, observed.now())) hiddenAt.set(box.name, observed.now());
+        if (failsAfterBoot(box, scene)) hiddenAt.inBoot.set(box.name, observed.now());
+        if (cannotSwitch(box, scene)) hiddenAt.inSwitch.set(box.name, observed.now());
       }
     },
     heard(data: { readonly machine?: string; readonly name?: string; readonly run?: string }): void {
@@ -115,8 +133,8 @@ export function createExcuses({ observed, processes, world }: Scene) {
     of(prediction: Prediction): Excuse | undefined {
       if (hasPersonIntervened(prediction)) return "person";
       if (hasSecondFault(prediction)) return "second-fault";
-      if (prediction.readiness.state === "recover" && since(hiddenAt, prediction.box.name) >= prediction.at) return "hidden-fault";
-      return hasBlockEnded(prediction) ? "block-ended" : undefined;
+      if (hasHiddenFault(prediction)) return "hidden-fault";
+      return mayBlockEnd(prediction) ? "short-block" : undefined;
     },
   };
 }

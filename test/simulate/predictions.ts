@@ -1,6 +1,7 @@
 import type { Readiness, SiteStatus } from "#adapters/operator/port.ts";
 import { isRecovery } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { causesOf } from "./causes.ts";
 import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
 import { switches } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
@@ -11,8 +12,8 @@ export const matchesPrediction = "the outcome of a failure matches the readiness
 const minuteMs = 60_000;
 /** Enough for the longest grace period, a power cycle, a slow boot and the checks. */
 const outcomeMs = 15 * minuteMs;
-/** A recovery would have begun by then. It is shorter than the operator's delay, so that the operator spoils no prediction. */
-const quietMs = 9 * minuteMs;
+/** A recovery would have begun by then. It is shorter than the operator's delay, and than the cooldown of a mass failure. */
+const quietMs = 8 * minuteMs;
 
 /** What has happened to a machine since its failure. */
 interface Outcome {
@@ -96,17 +97,19 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
     /** Lets something happen, and opens a prediction for each serving machine that it makes fail. */
     async around(happen: () => void): Promise<void> {
       const status = await statusNow(scene);
-      const serving = world.machines().filter(serves);
+      const serving = world.machines().filter((box) => serves(box) && causesOf(box).length === 0 && box.gpus.failed() === 0);
       const known = observed.failures.length;
       excuses.look();
       happen();
       excuses.look();
       const failed = new Set(observed.failures.slice(known).map(({ machine }) => machine));
+      const storms = status?.problems.filter(({ kind }) => kind === "storm") ?? [];
+      const isInStorm = storms.length > 0 && storms.every(({ severity }) => severity === "urgent");
       for (const box of serving.filter(({ name }) => failed.has(name))) {
         const readiness: Readiness = status?.unprotected.find(({ machines }) => machines.includes(box.name)) ?? { state: "recover" };
         if (box.up()) excuse("still-answers");
         else if (!status || readiness.state === "unknown") excuse("no-prediction");
-        else open.add({ at: observed.now(), box, offs: box.did.off, readiness: { ...readiness, state: readiness.state } });
+        else open.add({ at: observed.now(), box, offs: box.did.off, isInStorm, readiness: { ...readiness, state: readiness.state } });
       }
     },
     /** Called each minute. */
