@@ -1,4 +1,5 @@
 export type { ActCode } from "./act-code.ts";
+export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./attention/acceptances.ts";
 export { byHand } from "./attention/advice.ts";
 export { type Action, type Command, commandText, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
@@ -130,6 +131,7 @@ export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { awaitsConfirmation, confirmMs, nextFaults, partFaultsRecord, partKey, type TrackedFault } from "./part-faults.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";

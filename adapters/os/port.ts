@@ -28,3 +28,4 @@ export interface Probed {
   /** What was seen: `"TLS, CN=…"`, `"ECONNREFUSED"`, `"no answer in 3s"`. */
   readonly seen: string;
 }
+export { type WrongDate, wrongDateRemedy, wrongDateText } from "./wrong-date.ts";

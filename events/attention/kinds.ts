@@ -46,6 +46,9 @@ const kinds = {
   "repeat-offender": {},
   "shared-outages": {},
 
+  // Faults that people live with
+  accepted: {},
+
   // Runs that wait
   question: { ...wait, inheritsUrgency: true },
   parked: wait,
@@ -70,6 +73,7 @@ const kinds = {
       "old-etcd",
       "drift",
       "baseline",
+      "hardware",
       "check-failed",
       "gpu-fault",
       "gpu-aside",
@@ -92,7 +96,9 @@ const kinds = {
   "bmc-warning": {},
   "bmc-subscriptions": {},
   "console-unrecorded": {},
+  hardware: {},
   ups: {},
+  "ups-fault": {},
   "battery-off": {},
   "battery-back": {},
 
@@ -165,6 +171,8 @@ const kinds = {
   "unreadable-event": {},
   "store-space": {},
   clock: { explains: ["cluster"] },
+  dns: {},
+  dependency: {},
   certificate: {},
   configuration: {},
   workers: {},

@@ -46,6 +46,7 @@ const checked: Record<string, string[]> = {
   "config/init/cluster/account.ts": ["account.namespace", "account.name", "lifetimeHours", 'flags.join(" ")', "token"],
   "config/init/cluster/cluster.ts": ["flags({ config: file })", "flags({ kubeconfig, context, out: file })"],
   "config/init/trust.ts": ["fingerprint"],
+  "config/isolation/child-process.ts": ["2 * mebibytes(options.memoryBytes)"],
   "config/schema/file-access.ts": ["writers.take", "word"],
   "config/serve/heap.ts": ["factor"],
   "events/runtime/run/interrupt.ts": ["name.key"],
