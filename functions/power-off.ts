@@ -42,7 +42,7 @@ export default defineRunbook(
     const outcome = power !== "off" || undone === undefined ? await switchOff(machine, hard, step, ports) : undefined;
     await proveGone(machine, step, ports);
     const wasSent = outcome?.result === "done";
-    const doubt = warning ?? (power !== "off" && (hard || !wasSent) ? await doubtThatOff(machine, wasSent, step, ports) : undefined);
+    const doubt = warning ?? (hard || !wasSent ? await doubtThatOff(machine, wasSent, step, ports) : undefined);
     return [doubt, undone, left && stillBound(machine, left)].filter(Boolean).join(". ") || undefined;
   },
 );

@@ -64,17 +64,16 @@ export async function offUnlessUnproven(
 
 /**
  * For the end of a run that has cut a machine's power, or has sent nothing because it looked off. If it only seems off, returns what a
- * person must know: a dark LED and silence look the same when a machine hangs.
+ * person must know: a dark LED and silence look the same when a machine hangs, and a disproved BMC reads Off in any case.
  */
-export async function doubtThatOff(
-  machine: string,
-  wasSent: boolean,
-  step: Step,
-  ports: Pick<Ports, "power">,
-): Promise<string | undefined> {
+export async function doubtThatOff(machine: string, wasSent: boolean, step: Step, ports: Omit<Proving, "os">): Promise<string | undefined> {
   const unproven = await step.read("see whether it only seems off", async (signal) => {
     const status = await answerOrReason(() => ports.power.of(machine).state(signal));
-    return typeof status !== "string" && status.seems ? status.raw : null;
+    if (typeof status === "string") return null;
+    if (status.seems) return status.raw;
+    const isDoubted = status.state === "off" && status.raw !== noMains && !status.attested;
+    const isDistrusted = isDoubted && (await ports.restrictions?.fences?.distrusts?.(machine, !wasSent));
+    return isDistrusted ? `${status.raw} according to a BMC that has reported Off before while the machine ran` : null;
   });
   if (unproven === null) return undefined;
   const did = wasSent ? "The force-off command was sent" : "Lightsout did not see it power off, so it may still be running or hung";

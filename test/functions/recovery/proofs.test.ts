@@ -37,6 +37,16 @@ test("a BMC that reads Off while the lease is renewed is reported, and frees no 
   expect([box.did.taint, box.volumes, rig.world.violations()]).toEqual([0, ["pvc-db-0"], []]);
 });
 
+test("a power-off on the word of such a BMC says that the machine may still run", async () => {
+  const { box, lie, rig } = await start();
+  await lie();
+  await rig.say("power-off-requested", { machine: name });
+  const ended = async () => (await rig.runsOf(name)).find((run) => run.function === "power-off" && run.status === "finished");
+  await rig.until("the power-off has ended", async () => (await ended()) !== undefined);
+  expect(box.power()).toBe("on");
+  expect((await ended())?.reason).toMatch(/not confirmed.*reported Off before.*may still be running/);
+});
+
 test("once it reads On again, it frees volumes after a cut that it follows, and is then trusted", async () => {
   const { box, lie, pass, problems, rig, seen } = await start();
   await lie();
