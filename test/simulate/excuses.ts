@@ -86,9 +86,7 @@ export function createExcuses(scene: Scene) {
 
   const hasPersonIntervened = ({ at, box }: Prediction): boolean => {
     const names = concerned(box);
-    const isRequested = [...observed.runs.values()].some(
-      (run) => names.includes(run.machine) && (run.ended ?? at) >= at && run.isOrdered,
-    );
+    const isRequested = [...observed.runs.values()].some((run) => names.includes(run.machine) && (run.ended ?? at) >= at && run.isOrdered);
     return isRequested || [site, ...names].some((key) => since(requestedAt, key) >= at) || hasChanged("stop", at);
   };
   const hasSecondFault = ({ at, box }: Prediction): boolean => {

@@ -60,8 +60,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     const [before, starts] = [foundOff.get(subject), world.machine(subject).did.on];
     // Each new lie of a BMC is news.
     const newestCause = Math.max(observed.lastFaultAt.get(subject) ?? 0, observed.liedAt.get(subject) ?? 0);
-    if (before?.starts === starts && before.at > newestCause)
-      wrong("news is told once", `${subject} is told to be off a second time`);
+    if (before?.starts === starts && before.at > newestCause) wrong("news is told once", `${subject} is told to be off a second time`);
     foundOff.set(subject, { id, at: clock.mono(), starts });
   });
   for (let look = 0; !over.aborted; look += 1) {

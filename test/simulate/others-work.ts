@@ -56,7 +56,8 @@ function hang({ observed }: Scene, box: FakeMachine): void {
 
 const tupprLabel = "tuppr.home-operations.com/upgrading";
 const markers = ["tuppr", "kured", "MaintenanceInProgress"] as const;
-export const hasMark = ({ node }: FakeMachine): boolean => node.exists && Boolean(node.labels[tupprLabel] ?? node.workMarks ?? node.conditions);
+export const hasMark = ({ node }: FakeMachine): boolean =>
+  node.exists && Boolean(node.labels[tupprLabel] ?? node.workMarks ?? node.conditions);
 
 /** Work of people and other controllers that Lightsout must not interrupt. */
 export const byOthers = {

@@ -87,7 +87,8 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
       return;
     }
     counts.checked[readiness.state] = (counts.checked[readiness.state] ?? 0) + 1;
-    if (verdict === "differs") wrong(`${box.name} was predicted as ${predicted}, and ${ago(outcome.ageMs)} after its failure ${describe(outcome)}`);
+    if (verdict === "differs")
+      wrong(`${box.name} was predicted as ${predicted}, and ${ago(outcome.ageMs)} after its failure ${describe(outcome)}`);
   };
 
   return {

@@ -18,7 +18,18 @@ import { stormLimits } from "#config/wire/policy.ts";
 import { createSiteWorker } from "#config/wire/site-worker.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import { startWatchers } from "#config/wire/watchers.ts";
-import { type Accepted, type Controller, type EventStore, type FunctionSpec, type Guard, type Incoming, type RuntimeLog, type Stop, type Worker, withinOr } from "#events";
+import {
+  type Accepted,
+  type Controller,
+  type EventStore,
+  type FunctionSpec,
+  type Guard,
+  type Incoming,
+  type RuntimeLog,
+  type Stop,
+  type Worker,
+  withinOr,
+} from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";

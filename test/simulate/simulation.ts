@@ -353,7 +353,13 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   for (const process of processes) process.kill();
   clock.kill();
   rmSync(stopFile, { force: true });
-  return { violations, acts: observed.sent.length, exceptions: observed.exceptions, predictions: predictions?.counts, story: story.lines() };
+  return {
+    violations,
+    acts: observed.sent.length,
+    exceptions: observed.exceptions,
+    predictions: predictions?.counts,
+    story: story.lines(),
+  };
 }
 
 /** Records a passed drill for every machine with a BMC or proven outlets, because trust `auto` requires one. */
