@@ -14,7 +14,7 @@ const historyWith = (...happenings: readonly Happening[]): History => ({
   ...{ seed: 1, days: 0.025, machines: 6, processes: 1, predictions: true, ownFunctions: true },
   happenings,
 });
-const before = (what: Happening["what"], nth = 0, lasts = 3600) => happening(300, what, "worker-1", lasts, nth);
+const before = (what: Happening["what"], nth = 0, lasts = 3600) => happening(240, what, "worker-1", lasts, nth);
 const hang = happening(900, "hangs", "worker-1");
 
 test.for([
