@@ -109,8 +109,10 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
       for (const box of serving.filter(({ name }) => failed.has(name))) {
         const readiness: Readiness = status?.unprotected.find(({ machines }) => machines.includes(box.name)) ?? { state: "recover" };
         if (box.up()) excuse("still-answers");
-        else if (!status || readiness.state === "unknown") excuse("no-prediction");
-        else open.add({ at: observed.now(), box, offs: box.did.off, isInStorm, readiness: { ...readiness, state: readiness.state } });
+        else if (!status || readiness.state === "unknown") {
+          story.tell("judge", `${box.name} has no prediction: ${readiness.reason ?? "no instance answered"}`);
+          excuse("no-prediction");
+        } else open.add({ at: observed.now(), box, offs: box.did.off, isInStorm, readiness: { ...readiness, state: readiness.state } });
       }
     },
     /** Called each minute. */
