@@ -71,7 +71,7 @@ export interface Drill {
   readonly withoutCluster?: true;
   /** Set when a new mainboard was accepted. The drill no longer counts. */
   readonly voided?: true;
-  /** `passed` if the drill included a forced power-off. `failed` if that of a later drill failed, so that this one no longer counts. */
+  /** `passed` if the drill included a forced power-off. `failed` if the last one in any drill failed, so that this drill does not count. */
   readonly forceOff?: "passed" | "failed";
   /** The drill counts only while these stay the same: the machine's identity, and its BMC's firmware and address. */
   readonly hardware: Readonly<Record<string, string>>;

@@ -21,7 +21,11 @@ export interface Drills {
 export const withoutOutlets = <Passed extends Partial<Drill>>({ outlets: _, startsWithMains: __, ...rest }: Passed) => rest;
 
 export const createDrills = (settings: Settings, clock: Clock): Drills => ({
-  pass: (machine, drill) => settings.setDrill(machine, { ...drill, at: new Date(clock.now()).toISOString() }),
+  async pass(machine, drill) {
+    // A graceful cycle does not show that a forced power-off works again.
+    const stillFails = drill.forceOff === undefined && (await settings.drill(machine))?.forceOff === "failed";
+    await settings.setDrill(machine, { ...drill, ...(stillFails && { forceOff: "failed" }), at: new Date(clock.now()).toISOString() });
+  },
   of: (machine) => settings.drill(machine),
   async forgetOutlets(machine) {
     const drill = await settings.drill(machine);

@@ -109,10 +109,20 @@ describe("a BMC fails the drill, and the machine serves again, if it", () => {
     expect(reason).toMatch(/^failed.*could not force it off.*lightsout drill box --force-off/);
     expect(reason).toContain(why);
     expect([serves(site.box), site.box.bootID()]).toEqual([true, "box-boot-3"]);
-    expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("a later drill could not force it off");
+    expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("a drill could not force it off");
     // A request without a known outcome may still take effect.
     expect((await site.runtime.ledger.of(machine)).quarantine !== undefined).toBe(bmc.silent);
   });
+});
+
+test("after a failed forced power-off, only a drill that includes one is valid", async () => {
+  const site = await startFed({}, "drilled");
+  const lapsed = () => drillLapsed(machine, site.runtime.settings, site.ports);
+  await site.ports.drills.failForceOff?.(machine);
+  expect(await site.agreed(await drill(site, false))).toBe("ok");
+  expect(await lapsed()).toContain("lightsout drill box --force-off");
+  expect(await site.agreed(await drill(site, true))).toBe("ok");
+  expect(await lapsed()).toBeUndefined();
 });
 
 test("somebody else's power-off proves nothing, and the drill asks before it powers the machine on", async () => {
