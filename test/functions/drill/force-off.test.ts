@@ -108,7 +108,7 @@ describe("a BMC fails the drill, and the machine serves again, if it", () => {
     const reason = await site.agreed(run);
     expect(reason).toMatch(/^failed.*could not force it off.*lightsout drill box --force-off/);
     expect(reason).toContain(why);
-    expect([serves(site.box), site.box.bootID()]).toEqual([true, "box-boot-3"]);
+    expect([serves(site.box), site.box.bootID()]).toEqual([true, "box-boot-4"]);
     expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("a drill could not force it off");
     // A request without a known outcome may still take effect.
     expect((await site.runtime.ledger.of(machine)).quarantine !== undefined).toBe(bmc.silent);
