@@ -1,8 +1,9 @@
-import { type Duration, type Fact, functionsIn, milliseconds, type RunName } from "#events";
+import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
+import { ownFunctions } from "./own-functions.ts";
 
 /** A request that reached a machine, and the machine's state at that time. */
 export interface Sent {
@@ -38,11 +39,13 @@ export interface Down {
 export interface SeenRun {
   readonly function: string;
   readonly machine: string;
-  /** The functions that its event has passed through. */
-  readonly chain: readonly string[];
+  /** It is one of the site's own functions, or its event has passed through one. */
+  readonly isOfSite: boolean;
   /** When its order was accepted, or else when it began. `boot` is the machine's boot number at that time. */
   readonly asked: number;
   readonly boot: number;
+  /** Whether a person requested it, or approved its rollout. */
+  readonly isOrdered: boolean;
   /** Whether it was ordered with `--hard`. */
   readonly hard: boolean;
   /** When a person last approved or resumed it; 0 if nobody has. */
@@ -102,6 +105,8 @@ export interface Observed extends ExceptionCounter {
   readonly lastFaultAt: ReadonlyMap<string, number>;
   /** When the configuration of each machine last became one that Talos refuses. */
   readonly mistakenAt: Map<string, number>;
+  /** When the BMC of each machine last began to report a false Off. */
+  readonly liedAt: Map<string, number>;
   /** All faults of machines, oldest first. */
   readonly failures: readonly { readonly machine: string; readonly at: number }[];
   readonly gpuFailures: GpuFailed[];
@@ -117,6 +122,8 @@ export interface Observed extends ExceptionCounter {
   frozen: number | undefined;
   /** Since when the STOP file has been there. */
   stopped: number | undefined;
+  /** Machines that run and have lost their network, which no power cycle helps. */
+  readonly cutOff: Set<string>;
   /** Machines whose Node a person has cordoned. */
   readonly cordoned: Set<string>;
   /** Machines whose recovery a person has ended. This covers only faults before that time. */
@@ -202,10 +209,12 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     ...createExceptionCounter(),
     now,
     mistakenAt: new Map(),
+    liedAt: new Map(),
     gpuFailures: [],
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),
+    cutOff: new Set(),
     attested: new Set(),
     shutDownByHand: new Map(),
     frozen: undefined,
@@ -237,9 +246,10 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         runs.set(run, {
           function: name,
           machine,
-          chain: functionsIn(fact.event),
+          isOfSite: [name, ...functionsIn(fact.event)].some((id) => ownFunctions.some((spec) => spec.id === id)),
           asked: at,
           boot,
+          isOrdered: orderedBy(fact.event) !== undefined || fact.event.lsapproved !== undefined,
           hard,
           agreed: 0,
           acted: undefined,
