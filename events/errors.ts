@@ -156,7 +156,8 @@ export function ignoreDeviceFailure(error: unknown): undefined {
 
 /** A thrown value as one line for a person: its message and its hint. */
 export function explain(error: unknown): string {
-  if (error instanceof LightsoutError) return error.hint === undefined ? error.message : `${error.message.replace(/\.$/, "")}. ${error.hint}`;
+  if (error instanceof LightsoutError)
+    return error.hint === undefined ? error.message : `${error.message.replace(/\.$/, "")}. ${error.hint}`;
   // `fetch` says only "fetch failed". Its cause has the code and the address, or one error for each address of the host.
   const cause = error instanceof TypeError && error.cause instanceof Error ? error.cause : undefined;
   const causes = cause instanceof AggregateError && cause.errors.length > 0 ? cause.errors : [cause ?? []].flat();

@@ -30,8 +30,7 @@ export function whyLapsed(
   const { bmc, gpus, mains, name } = machine;
   if (!drill) return bmc || mains ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
   if (drill.voided) return `its mainboard was replaced after its drill: lightsout drill ${name}`;
-  if (drill.forceOff === "failed" && !cannotBeCut(machine))
-    return `a drill could not force it off: lightsout drill ${name} --force-off`;
+  if (drill.forceOff === "failed" && !cannotBeCut(machine)) return `a drill could not force it off: lightsout drill ${name} --force-off`;
   if (drill.withoutCluster && hasCluster)
     return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;

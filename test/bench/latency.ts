@@ -10,7 +10,16 @@ import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/tr
 import type { Powers } from "#adapters/power/port.ts";
 import { openSiteCode } from "#config/isolation/site-code.ts";
 import { earlyLogin } from "#config/wire/powers.ts";
-import { createWorker, defineEvent, type EventStore, type FunctionSpec, type RuntimeContext, runController, type Stop, systemClock } from "#events";
+import {
+  createWorker,
+  defineEvent,
+  type EventStore,
+  type FunctionSpec,
+  type RuntimeContext,
+  runController,
+  type Stop,
+  systemClock,
+} from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { powerOn } from "#functions/fragments/power.ts";
 import { createEventFeed } from "#functions/operator/feed.ts";
@@ -31,7 +40,8 @@ const builtin = defineFunction({ id: "poke", on: poked, uses: ["power"], acts: [
 /** The same function as a site writes it: on a standard event, and on one whose schema is checked in the child too. */
 const siteEvents = {
   site: 'lo.defineMachineEvent("bench-site")',
-  "site-schema": 'lo.defineEvent("bench-schema", { origin: "external", schema: lo.z.object({ machine: lo.z.string() }), key: (data) => data.machine })',
+  "site-schema":
+    'lo.defineEvent("bench-schema", { origin: "external", schema: lo.z.object({ machine: lo.z.string() }), key: (data) => data.machine })',
 };
 const siteSource = (id: string, on: string) => `import * as lo from "lightsout";
 export default lo.defineFunction({ id: "${id}", apiVersion: 2, on: ${on}, uses: ["power"], acts: ["power-on"] }, async ({ step, event, ports }) => {
@@ -83,7 +93,10 @@ async function rawLatency(store: EventStore): Promise<number[]> {
 async function siteLatency(store: EventStore, id: string, on: string) {
   const functions = mkdtempSync(join(tmpdir(), "lightsout-bench-"));
   writeFileSync(join(functions, "poke.mjs"), siteSource(id, on));
-  const code = await openSiteCode({ functions }, { store, clock: systemClock, log: { note: console.error }, machineCount: () => count, mask: String });
+  const code = await openSiteCode(
+    { functions },
+    { store, clock: systemClock, log: { note: console.error }, machineCount: () => count, mask: String },
+  );
   const times = await runLatency(store, { ...code.functions.at(-1), own: "added" });
   const processes = execFileSync("ps", ["-ww", "-eo", "rss,args"], { encoding: "utf8" }).split("\n");
   const mebibytes = Math.round(Number.parseInt(processes.find((line) => line.includes(functions)) ?? "", 10) / 1024);

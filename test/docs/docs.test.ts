@@ -48,7 +48,10 @@ test("the guide's function that waits for an event passes the test that the guid
     fetched.mockRestore();
     rmSync(folder, { recursive: true, force: true });
   });
-  writeFileSync(join(folder, "own.mjs"), /^\/\/ own\/disk-ticket.ts\n(.*?)^```$/ms.exec(read("docs/how-to/write-a-function.md"))?.[1] ?? "");
+  writeFileSync(
+    join(folder, "own.mjs"),
+    /^\/\/ own\/disk-ticket.ts\n(.*?)^```$/ms.exec(read("docs/how-to/write-a-function.md"))?.[1] ?? "",
+  );
   const own = (await loadFunctions(folder)).find((one) => !isBuiltin(one));
   const time = createFakeTime();
   const world = createFakeWorld(time.clock(), { machines: ["worker-01", "worker-02"] });

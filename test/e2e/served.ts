@@ -72,7 +72,10 @@ export async function createServed({ onTestFinished }, { files, store = "{ embed
     said: () => said,
     async start() {
       said = "";
-      server = spawn(process.execPath, ["--import", "./routing.mjs", main, "serve"], { cwd: folder, env: { ...process.env, ...rack.env, ...env } });
+      server = spawn(process.execPath, ["--import", "./routing.mjs", main, "serve"], {
+        cwd: folder,
+        env: { ...process.env, ...rack.env, ...env },
+      });
       for (const output of [server.stdout, server.stderr]) output.on("data", (chunk) => (said += chunk));
       url = await until("a server that listens", () => {
         if (server.exitCode !== null) throw new Error(`the server has ended:\n${said}`);

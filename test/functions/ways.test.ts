@@ -19,7 +19,7 @@ async function rigWith(facts: Omit<FakeMachineOptions, "name">) {
 }
 
 async function drilled(rig: Rig): Promise<void> {
-  const run = await rig.say("drill-requested", { machine });
+  const run = await rig.say("drill-requested", { machine, forceOff: false });
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
 }

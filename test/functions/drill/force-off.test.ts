@@ -176,7 +176,10 @@ test.each([
   const machines = [machine, "other"];
   const run = await site.say("drills-requested", { machines, ...(forceOff !== undefined && { forceOff }) });
   const question = await site.question(run);
-  expect([question.includes("forced off once"), question.includes("except other")]).toEqual([forceOff !== false, typeof forceOff !== "boolean"]);
+  expect([question.includes("forced off once"), question.includes("except other")]).toEqual([
+    forceOff !== false,
+    typeof forceOff !== "boolean",
+  ]);
   await (yes ? command(site, "approve", run, "--yes") : site.answer(run, true));
   expect(await site.ended(run)).toBe("ok");
   expect(await Promise.all(machines.map(async (name) => (await site.runtime.settings.drill(name))?.forceOff))).toEqual(expected);

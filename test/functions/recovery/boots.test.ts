@@ -17,7 +17,7 @@ async function restart(rig: Rig, how: "kexec" | "firmware") {
 test("a boot after Lightsout has switched the machine on is cold, and counts once; any other counts from the last lease", async () => {
   const rig = await start();
   rig.world.machine(name).host.bootMs = 100_000;
-  const run = await rig.say("drill-requested", { machine: name });
+  const run = await rig.say("drill-requested", { machine: name, forceOff: false });
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   await rig.clock.sleep(30_000);

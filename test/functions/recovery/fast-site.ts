@@ -37,7 +37,7 @@ export async function fastSite({ facts, isDrilled = true, post = 150, signal = {
   box.bmc.bootSignal = signal ?? undefined;
   const pass = (seconds: number) => clock.sleep(seconds * 1000);
   const runDrill = async (data: object = {}): Promise<string> => {
-    const run = await rig.say("drill-requested", { machine: name, ...data });
+    const run = await rig.say("drill-requested", { machine: name, forceOff: false, ...data });
     await rig.answer(run, true);
     return run;
   };
