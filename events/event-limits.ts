@@ -10,7 +10,7 @@ export const maxEventDepth = 2000;
 const maxEventBytes = 64 * 2 ** 20;
 
 /** Creates the `LO_EVENT_INVALID` error for an event that can never be stored. */
-const unstorableEvent = (type: string, why: string): LightsoutError =>
+export const unstorableEvent = (type: string, why: string): LightsoutError =>
   new LightsoutError("LO_EVENT_INVALID", `${type}: ${why}`, {
     hint: "This refusal is final, so do not retry. Send less data, such as a name or a link",
   });

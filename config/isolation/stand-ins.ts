@@ -15,7 +15,7 @@ import {
   systemClock,
   withinOr,
 } from "#events";
-import { whyTooDeep } from "#events/event-limits.ts";
+import { unstorableEvent, whyTooDeep } from "#events/event-limits.ts";
 import { withFrame } from "#events/runtime/run/faults.ts";
 import { supervisedRunOf } from "#events/runtime/run/supervised.ts";
 import { noteGuess } from "#functions/compat/old-result.ts";
@@ -61,8 +61,9 @@ function remoteEvent(access: CodeAccess, type: string, files: ReadonlySet<string
   }
   return {
     async parse(data) {
-      const message = whyTooDeep(data);
-      return message ? { issues: [{ path: [], message }] } : ask((api, file) => api.parse(file, type, data));
+      const why = whyTooDeep(data);
+      if (why) throw unstorableEvent(type, why);
+      return ask((api, file) => api.parse(file, type, data));
     },
     upcast: (event) => ask((api, file) => api.upcast(file, event)),
   };

@@ -114,10 +114,10 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
     const node = await ports.cluster.node(machine, permit.signal);
     const answer = await ports.cluster.taintOutOfService(machine, permit, async () => {
       await mustBeOffAndUnreported(machine, ports, permit.signal);
-      if (node?.bootID) await ports.restrictions.fences?.noteFenced?.(machine, { run: permit.run, bootId: node.bootID });
+      if (node?.bootID) await ports.restrictions?.fences?.noteFenced?.(machine, { run: permit.run, bootId: node.bootID });
     });
     // If this fails, the old report only stays until it expires.
-    await ports.restrictions.fences?.setFailedTaint(undefined).catch(() => undefined);
+    await ports.restrictions?.fences?.setFailedTaint(undefined).catch(() => undefined);
     return answer;
   },
   settle: "30s" as const,

@@ -1,5 +1,5 @@
 import { type ActIntent, builtinTypeOf, cutsPower, type FunctionSpec, lastAct, orderInstead, type Reservations, type Use } from "#events";
-import { createIsBySite } from "../rules/acts.ts";
+import { createIsBySite, isPreflight } from "../rules/acts.ts";
 import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
 import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
@@ -48,10 +48,11 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    const sooner = orderInstead(builtinTypeOf(intent.function.on), intent.machine);
+    // A list judges machines that have not failed.
+    const sooner = isPreflight(intent) ? "" : `. To do it now: ${orderInstead(builtinTypeOf(intent.function.on), intent.machine)}`;
     return holdBack(
       intent,
-      `${whose} is used up (${free.rate}, by runs ${by}); available again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
+      `${whose} is used up (${free.rate}, by runs ${by}); available again at ${new Date(free.at).toISOString()}${sooner}`,
     );
   };
   const giveBack = async (machine: string, use: string): Promise<void> => {

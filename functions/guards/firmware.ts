@@ -98,8 +98,9 @@ export function firmwareGuard(
       // An update may have been staged while the machine was off.
       if (verb === "power-on" && observed.is !== "done" && !planned && !intent.hasCut) await read(intent);
       if (!concerns(intent)) return allow("this action cannot interrupt a flash");
-      // Lists read no device. In a recovery, the guard `lost` has just read the BMC.
-      const usesRecord = isPreflight(intent) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
+      // Lists read no device. The plan of a revival has just waited for the BMC, and in a recovery the guard `lost` has just read it.
+      const usesRecord =
+        isPreflight(intent) || (planned && revives(intent)) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
       return judge(intent, await recordOf(machine, usesRecord ? undefined : await read(intent)));
     },
     async atGate(intent) {

@@ -29,7 +29,9 @@ export async function epilogue(
 ): Promise<void> {
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
-  const { status, reason } = finished;
+  const { status } = finished;
+  // Up to 0.5, whatever a handler returned was stored, and an event with anything but text is refused.
+  const reason = typeof finished.reason === "string" ? finished.reason : undefined;
   const machine = spec ? machineOf(spec, name.key) : await heldBy(runtime, name);
   if (machine !== undefined) {
     await recordLeftovers(runtime, name, machine, entries);

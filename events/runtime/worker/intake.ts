@@ -98,6 +98,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
     },
   );
   if (!ours) {
+    if (listedLater && (await runs.hasFinished({ key, run }))) return;
     if (listedLater) await list();
     // If a run ended long ago, only the last entry of its journal is left. Such a run does not start again.
     const [first] = await store.log.read("journal", subject, { limit: 1 });

@@ -44,6 +44,7 @@ const direct = {
     "config/init/function.ts",
   ],
   "tables of the system, in /proc and /etc": [
+    "adapters/dns/servers.ts",
     "adapters/embedded/lock.ts",
     "adapters/http/local-user.ts",
     "adapters/netboot/clients.ts",

@@ -21,8 +21,13 @@ async function connect(serverHas, childHas = {}) {
     sendAndWait: (call) => copy(server.receive(copy(call))),
     specials: childSpecials,
   });
-  child.offer({ ...childHas, take: (value) => (inChild = value) && undefined });
   let inChild: unknown;
+  child.offer({
+    ...childHas,
+    take(value) {
+      inChild = value;
+    },
+  });
   const inServer = await server.offered;
   await inServer.take(serverHas);
   return { inChild, inServer, server, child };
@@ -170,7 +175,10 @@ test("a gate whose answer is old is asked again, and one past its deadline lets 
   onTestFinished(() => {
     Date.now = realNow;
   });
-  const gateTaking = (delays) => permitWith(async () => void (aheadMs += delays.shift() ?? 0));
+  const gateTaking = (delays) =>
+    permitWith(async () => {
+      aheadMs += delays.shift() ?? 0;
+    });
   const delays = [1500, 0];
   const { inChild } = await connect({ stale: gateTaking(delays), late: gateTaking([6000]) });
   await inChild.stale.gate();
@@ -180,7 +188,10 @@ test("a gate whose answer is old is asked again, and one past its deadline lets 
 
 test("when the child is gone, open and later calls reject, and its signals abort", async () => {
   let signal: AbortSignal | undefined;
-  const { inChild, inServer, server } = await connect({ take: (given) => void (signal = given) }, { hang: () => new Promise(() => {}) });
+  const take = (given) => {
+    signal = given;
+  };
+  const { inChild, inServer, server } = await connect({ take }, { hang: () => new Promise(() => {}) });
   inChild.take(new AbortController().signal);
   const open = inServer.hang();
   const gone = new RunLostError("r");

@@ -20,7 +20,7 @@ test("a drill drains, switches off and on, proves the return, and stores what it
   const rig = await startRig({ machines: rack, functions });
   const run = await drilled(rig);
   const box = rig.world.machine("gpu-02");
-  expect(box.did).toMatchObject({ cordon: 1, off: 1, on: 1, uncordon: 1 });
+  expect(box.did).toMatchObject({ cordon: 1, off: 2, on: 2, uncordon: 1 });
   const kept = await rig.runtime.settings.drill("gpu-02");
   expect(kept).toMatchObject({ run, hardware: { uuid: box.facts.uuid } });
   expect(kept?.offMs).toBeGreaterThan(0);

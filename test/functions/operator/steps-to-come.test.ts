@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
-import { hungPrefix, isOfWake, sawReady, snapshotStep } from "#functions/rules/journals.ts";
+import { awaitsForceOff, hungPrefix, isOfWake, mayForceSteps, sawReady, snapshotStep } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
 import { database, load } from "../checks.ts";
@@ -221,10 +221,13 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
   const listed = (entries: readonly Entry[]) => stepsToCome(id, entries, member, { runtime, ports, isBuiltin });
   const children = (await runsIn(rig)).filter(({ event }) => runOfSource("test", event.source) === run);
   const done = [
-    ...journal.flatMap((entry) => wordsFor(entry).map((words) => ({ at: entry.at, words }))),
+    // The list names a drill's wait for the Node once, after its last cycle.
+    ...journal.filter((entry, index) => !(sawReady(entry) && awaitsForceOff(journal.slice(0, index)))).flatMap((entry) => wordsFor(entry).map((words) => ({ at: entry.at, words }))),
     ...children.map((child) => ({ at: Date.parse(child.startedAt), words: ofChild[child.function] ?? new RegExp(child.function) })),
   ].toSorted((a, b) => a.at - b.at);
-  const announced = listed(journal.slice(0, 1));
+  // A drill finds out before its question whether it may force the machine off.
+  const decided = journal.findIndex((entry) => entry.is === "done" && entry.step === mayForceSteps[0]);
+  const announced = listed(journal.slice(0, Math.max(decided, 0) + 1));
   const told = announced.map(({ what }) => what).join("; ");
   let at = 0;
   for (const words of new Map(done.map(({ words }) => [words.source, words])).values()) {
