@@ -86,7 +86,7 @@ export const stories = {
   },
   drill: {
     machines: rack(),
-    order: ["drill-requested", { machine }],
+    order: ["drill-requested", { machine, forceOff: false }],
     done: isCycled,
     parks: unknownShutdown,
     ends: /has no result/,
@@ -100,7 +100,7 @@ export const stories = {
   },
   "drill-each": {
     machines: rack(),
-    order: ["drills-requested", { machines: [machine] }],
+    order: ["drills-requested", { machines: [machine], forceOff: false }],
     done: isCycled,
     parks: new RegExp(`${unknownShutdown.source}|${rest.source}`),
     ends: /has no result/,
