@@ -38,7 +38,7 @@ tellEverywhere({ spec: powerCycle, data: { machine, hard: true }, ends: "on", of
   ["deaf", "crash"],
 ]);
 
-tellEverywhere({ spec: drill, data: { machine }, meanwhile: agreeing, ends: "on", off: 1, on: 1 }, [
+tellEverywhere({ spec: drill, data: { machine, forceOff: false }, meanwhile: agreeing, ends: "on", off: 1, on: 1 }, [
   ["honest", "crash"],
   ["slow", "stop"],
   ["answer-losing", "crash"],

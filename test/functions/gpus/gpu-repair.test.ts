@@ -20,6 +20,8 @@ import { tellEverywhere } from "../everywhere.ts";
 import { startRig } from "../rig.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
 
+/** Two restarts use up the machine's budget, so its next failure would not be recovered. */
+const unprotected = { id: "unprotected/budget" };
 const minute = 60_000;
 const machine = "gpu-02";
 const label = "nke.nvidia.com/reboot";
@@ -533,6 +535,7 @@ describe("a lemon", () => {
         what: expect.stringContaining("it had 3 faults in 30d"),
         commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
       },
+      unprotected,
     ]);
     const { run } = await inNoTime(rig, createRig({ real: operatorOf(rig) }));
     const cli = async (...args: string[]) => (await inNoTime(rig, run("gpus", ...args))).out;
@@ -551,7 +554,7 @@ describe("a lemon", () => {
     await end(rig.say("power-cycle", { machine }));
     await ports.gpus.inspect(machine);
     await end(nth(5));
-    expect([state(), await listed()]).toEqual([serves, []]);
+    expect([state(), await listed()]).toMatchObject([serves, [unprotected]]);
     await fail();
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^ok: repaired/);
   });
@@ -662,6 +665,7 @@ describe("storms and budgets", () => {
     await fail({ gpu: 1 });
     expect(await listed()).toMatchObject([
       { id: "held/budget", commands: ["lightsout why gpu-02", `lightsout gpus repair ${machine}`, expect.anything()] },
+      unprotected,
     ]);
     expect([restarts(), state()]).toEqual([{ ...cycledOnce, reboot: 1 }, aside]);
   });
@@ -686,7 +690,7 @@ describe("NVSentinel's label", () => {
     }
     box.node.labels[label] = "requested-by-nvsentinel";
     await clock.sleep(10 * minute);
-    expect([restarts().reboot, box.node.unschedulable, await listed()]).toMatchObject([2, true, [{ id: "held/budget" }]]);
+    expect([restarts().reboot, box.node.unschedulable, await listed()]).toMatchObject([2, true, [{ id: "held/budget" }, unprotected]]);
     box.goDown("firmware");
     expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });

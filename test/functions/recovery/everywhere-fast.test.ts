@@ -22,6 +22,7 @@ const stories: readonly Story[] = [
   {
     ...story,
     spec: drill,
+    data: { machine, forceOff: false },
     where: "that calibrates",
     reboots: 1,
     evidence: ({ store }) => createEvidence(store),
