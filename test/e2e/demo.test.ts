@@ -63,19 +63,6 @@ describe.concurrent("the demo and the lab", () => {
     expect(lines.some((line) => line.endsWith("Record the boot ID"))).toBe(all);
   });
 
-  test("a blank machine is added, gets a BIOS setting and a new BIOS, and is removed", async ({ expect }) => {
-    const old = expect.stringContaining("2.4.1");
-    expect(await play({ story: "lifecycle" })).toMatchObject({
-      exit: 0,
-      jobs: [
-        { job: "add", status: "ok", after: { node: "in service", sriov: "Disabled", bios: old } },
-        { job: "bios-setting", status: "ok", after: { node: "in service", sriov: "Enabled", bios: old } },
-        { job: "firmware", status: "ok", after: { node: "in service", sriov: "Enabled", bios: "2.22.2" } },
-        { job: "remove", status: "ok", after: { node: "absent", power: "off" } },
-      ],
-    });
-  });
-
   test("an event starts a site's function, which restarts a machine and posts to chat", async ({ expect }) => {
     const message = "gpu-02 was restarted and is back in service";
     expect(await play({ story: "functions" })).toMatchObject({ exit: 0, ok: true, message, powerActions: { on: 1 } });
@@ -164,5 +151,19 @@ describe.concurrent("the demo and the lab", () => {
     context.expect(said.out).toBe("");
     context.expect(said.err).toContain(`${join(folder, "lightsout.yaml")} does not exist`);
     context.expect(said.err).toMatch(/lightsout init.*lightsout demo/);
+  });
+});
+
+// Alone, because the clock waits while the process is busy, and this is the longest story.
+test("a blank machine is added, gets a BIOS setting and a new BIOS, and is removed", async ({ expect }) => {
+  const old = expect.stringContaining("2.4.1");
+  expect(await play({ story: "lifecycle" })).toMatchObject({
+    exit: 0,
+    jobs: [
+      { job: "add", status: "ok", after: { node: "in service", sriov: "Disabled", bios: old } },
+      { job: "bios-setting", status: "ok", after: { node: "in service", sriov: "Enabled", bios: old } },
+      { job: "firmware", status: "ok", after: { node: "in service", sriov: "Enabled", bios: "2.22.2" } },
+      { job: "remove", status: "ok", after: { node: "absent", power: "off" } },
+    ],
   });
 });

@@ -143,7 +143,7 @@ describe("a machine with a BMC and two outlets", () => {
   test("proves its outlets in its drill, also if it stays off when mains return", async () => {
     const { agreed, box, order, ports, sent } = await startFed(server);
     box.host.whenMainsReturn = "off";
-    expect(await agreed(await order("drill-requested"))).toMatch(/^ok/);
+    expect(await agreed(await order("drill-requested", { forceOff: false }))).toMatch(/^ok/);
     expect(sent()).toEqual(["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on", "power-on"]);
     expect(Object.keys((await ports.drills.of(machine))?.outlets ?? {})).toHaveLength(2);
   });
