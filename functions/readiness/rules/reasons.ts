@@ -131,7 +131,8 @@ export const reasons = {
   controller: fault("elsewhere"),
   stale: fault("elsewhere"),
   unread: fault({ what: "may not be recoverable: the power state and identity have not been read", afterMs: 15 * minutes }),
-  unchecked: fault({ what: "may not be recoverable: a guard cannot read its data" }),
+  // An identity may have been unreadable for ten minutes before that is noticed.
+  unchecked: fault({ what: "may not be recoverable: a guard cannot read its data", afterMs: 2 * minutes }),
 } as const satisfies Record<string, Reason>;
 
 export type ReasonKey = keyof typeof reasons;

@@ -77,6 +77,8 @@ const matrix: readonly {
   },
   { route: "GET /v1/config/check", path: "/v1/config/check?machine=r740-01", least: "viewer" },
   { route: "POST /v1/config/accept", body: { id: "3f9c2a77b1d0" }, least: "admin", status: 202 },
+  { route: "POST /v1/attention/accept", body: { problem: "hardware/r740-01" }, least: "operator", status: 202 },
+  { route: "POST /v1/attention/withdraw", body: { problem: "hardware/r740-01" }, least: "operator", status: 202 },
   { route: "POST /v1/reload", least: "admin" },
   { route: "GET /v1/machines/:name/config", path: "/v1/machines/r740-01/config", least: "operator" },
   { route: "GET /v1/machines/:name/config/diff", path: "/v1/machines/r740-01/config/diff", least: "operator" },
@@ -119,7 +121,9 @@ const matrix: readonly {
 
 const rigWithRuns = (options: Parameters<typeof createRig>[0]) => {
   const rig = createRig(options);
-  rig.operator.set({ unaccepted: "3f9c2a77b1d0" });
+  const id = "hardware/r740-01";
+  const fault = { id, severity: "normal", what: "a fan has failed", machines: [], commands: [], actions: [{ verb: "accept", target: id }] };
+  rig.operator.set({ unaccepted: "3f9c2a77b1d0", attention: [fault] });
   rig.operator.begin("parked", { status: "parked" });
   rig.operator.write("parked", parkedFact());
   rig.operator.ask({ run: "parked" });

@@ -222,7 +222,9 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
   const children = (await runsIn(rig)).filter(({ event }) => runOfSource("test", event.source) === run);
   const done = [
     // The list names a drill's wait for the Node once, after its last cycle.
-    ...journal.filter((entry, index) => !(sawReady(entry) && awaitsForceOff(journal.slice(0, index)))).flatMap((entry) => wordsFor(entry).map((words) => ({ at: entry.at, words }))),
+    ...journal
+      .filter((entry, index) => !(sawReady(entry) && awaitsForceOff(journal.slice(0, index))))
+      .flatMap((entry) => wordsFor(entry).map((words) => ({ at: entry.at, words }))),
     ...children.map((child) => ({ at: Date.parse(child.startedAt), words: ofChild[child.function] ?? new RegExp(child.function) })),
   ].toSorted((a, b) => a.at - b.at);
   // A drill finds out before its question whether it may force the machine off.

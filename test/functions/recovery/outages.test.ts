@@ -60,7 +60,10 @@ for (const [type, awayMs] of [
     const rig = await startRig({ machines: rack, functions });
     const box = rig.world.machine("gpu-02");
     if (type === "power-on-requested") expect(await rig.ended(await rig.say("power-off-requested", { machine: "gpu-02" }))).toBe("ok");
-    const run = type === "node-lost" ? await lost(rig) : await rig.say(type, { machine: "gpu-02" });
+    const run =
+      type === "node-lost"
+        ? await lost(rig)
+        : await rig.say(type, { machine: "gpu-02", ...(type === "drill-requested" && { forceOff: false }) });
     if (type === "drill-requested") await rig.answer(run, true);
     await rig.until("it is switched on", () => box.did.on === 1);
     rig.world.api.reachable = false;

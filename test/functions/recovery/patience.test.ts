@@ -23,7 +23,7 @@ async function site(bootSeconds?: number, options: Partial<Parameters<typeof sta
   const pass = (seconds: number) => rig.clock.sleep(seconds * 1000);
   Object.assign(box.host, { memory: 64 * GiB, bootMs: (bootSeconds ?? 30) * 1000 });
   if (bootSeconds !== undefined) {
-    const run = await rig.say("drill-requested", { machine: name });
+    const run = await rig.say("drill-requested", { machine: name, forceOff: false });
     await rig.answer(run, true);
     expect(await rig.ended(run)).toBe("ok");
   }
