@@ -123,7 +123,7 @@ const rigWithRuns = (options: Parameters<typeof createRig>[0]) => {
   const rig = createRig(options);
   const id = "hardware/r740-01";
   const fault = { id, severity: "normal", what: "a fan has failed", machines: [], commands: [], actions: [{ verb: "accept", target: id }] };
-  rig.operator.set({ unaccepted: "3f9c2a77b1d0", attention: [fault] });
+  rig.operator.set({ unaccepted: "3f9c2a77b1d0", attention: [{ ...fault, since: "2026-01-01T00:00:00Z" }] });
   rig.operator.begin("parked", { status: "parked" });
   rig.operator.write("parked", parkedFact());
   rig.operator.ask({ run: "parked" });

@@ -22,6 +22,7 @@ import { inNoTime, operatorOf } from "../scaling/operator.ts";
 
 /** Two restarts use up the machine's budget, so its next failure would not be recovered. */
 const unprotected = { id: "unprotected/budget" };
+const byId = (entries) => entries.toSorted((a, b) => a.id.localeCompare(b.id));
 const minute = 60_000;
 const machine = "gpu-02";
 const label = "nke.nvidia.com/reboot";
@@ -530,7 +531,7 @@ describe("a lemon", () => {
       await end(nth(count));
     }
     expect([restarts().off, state(), box.did.drain]).toEqual([2, aside, 2]);
-    expect(await listed()).toMatchObject([
+    expect(byId(await listed())).toMatchObject([
       {
         what: expect.stringContaining("it had 3 faults in 30d"),
         commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
@@ -663,7 +664,7 @@ describe("storms and budgets", () => {
     await fail({ xid: 119, curedBy: "reboot" });
     await end(nth());
     await fail({ gpu: 1 });
-    expect(await listed()).toMatchObject([
+    expect(byId(await listed())).toMatchObject([
       { id: "held/budget", commands: ["lightsout why gpu-02", `lightsout gpus repair ${machine}`, expect.anything()] },
       unprotected,
     ]);
@@ -690,7 +691,11 @@ describe("NVSentinel's label", () => {
     }
     box.node.labels[label] = "requested-by-nvsentinel";
     await clock.sleep(10 * minute);
-    expect([restarts().reboot, box.node.unschedulable, await listed()]).toMatchObject([2, true, [{ id: "held/budget" }, unprotected]]);
+    expect([restarts().reboot, box.node.unschedulable, byId(await listed())]).toMatchObject([
+      2,
+      true,
+      [{ id: "held/budget" }, unprotected],
+    ]);
     box.goDown("firmware");
     expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });
