@@ -68,7 +68,7 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 });
 
 test("the function and the tests on the page about functions compile with the types of the package", async () => {
-  expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
+  expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/disk-ticket.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
   await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`]);
 });
@@ -79,12 +79,12 @@ test("it ships the recipes, and functions new writes one with a passing test", a
   expect((await run(node, ["--test", "new/link-down.test.ts"])).stdout).toMatch(/pass 1\b[\s\S]*fail 0\b/);
 });
 
-test("doctor loads it, reports a function that would stop serve, and says where the docs are", async () => {
+test("doctor loads it, reports a function that cannot be loaded, and says where the docs are", async () => {
   const machines = "machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }";
   writeFileSync(join(home, "lightsout.yaml"), `functions: ./own\nhttp: { listen: "127.0.0.1:0" }\n${machines}\n`);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
   const { stdout } = await doctor();
-  expect(stdout).toMatch(/functions: .*own has cold-boot, nic-stuck$/m);
+  expect(stdout).toMatch(/functions: .*own has cold-boot, disk-ticket, nic-stuck$/m);
   expect(stdout).toContain(`config/example.yaml are in ${realpathSync(home)}/node_modules/lightsout/\n`);
   writeFileSync(join(home, "own/broken.ts"), "\nexport default {;");
   await expect(doctor()).rejects.toThrow(/✘ functions: .*broken\.ts:2: cannot be loaded/);

@@ -8,7 +8,7 @@ import { accepted, plannable, sendsEvent, submit, submitOrPlan } from "../submit
 /** Accepts events. */
 export const eventRoutes: readonly Route[] = [
   route({
-    ...sendsEvent("sendEvent", "events", "unfinished", "run", "inventory"),
+    ...sendsEvent("sendEvent", "events", "unfinished", "run", "inventory", "problem"),
     method: "POST",
     path: "/v1/events",
     summary: "sends an event",
