@@ -70,7 +70,7 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 test("the function and the tests on the page about functions compile with the types of the package", async () => {
   expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/disk-ticket.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
-  await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`]);
+  await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`], join(home, "own"));
 });
 
 test("it ships the recipes, and functions new writes one with a passing test", async () => {

@@ -42,7 +42,7 @@ export const deadRoutes: readonly Route[] = [
     handle: async ({ operator, query }) => json(await operator.dead(query)),
   }),
   route({
-    ...sendsEvent("replayDeadLetter", "events", "letter", "unfinished", "run"),
+    ...sendsEvent("replayDeadLetter", "events", "letter", "unfinished", "run", "problem"),
     method: "POST",
     path: "/v1/dead/:seq/replay",
     summary: "sends a dead letter's event again, as a new one",
