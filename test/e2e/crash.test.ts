@@ -29,10 +29,14 @@ const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 /** Longer than the machine is given to come back, the fence and the boot take together, in milliseconds of real time. */
 const recoveryMs = 5500;
 
-/** Every machine was seen healthy, then the GPU worker hangs; resolves when a run works on it. */
-async function hangs(site: Site, worker: WorkerProcess): Promise<void> {
+async function hang(site: Site): Promise<void> {
   await site.rack.clock.sleep(30_000);
   site.rack.host("gpu").faults.hang = true;
+}
+
+/** Every machine was seen healthy, then the GPU worker hangs; resolves when a run works on it. */
+async function hangs(site: Site, worker: WorkerProcess): Promise<void> {
+  await hang(site);
   await site.until("the run", () => site.run(worker));
 }
 
@@ -80,7 +84,6 @@ for (const { name, open } of stores) {
     test("a worker is killed while its request to cut the power is being sent", async (context) => {
       const site = await open(context);
       let worker = await site.start();
-      await hangs(site, worker);
       const { promise: requested, resolve: request } = Promise.withResolvers<void>();
       (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = ({ method, path }) => {
         if (method !== "POST" || !path.includes("ComputerSystem.Reset")) return undefined;
@@ -88,6 +91,8 @@ for (const { name, open } of stores) {
         (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = undefined;
         return undefined;
       };
+      // The interception comes first, because a busy test may see the run only after its request.
+      await hang(site);
       await requested;
       worker = await site.start();
       await settled(site, worker, context.expect);
@@ -120,7 +125,6 @@ describe.concurrent("several workers on nats-server", { tags: "peer" }, () => {
   test("a worker is suspended while its request is being sent, and resumes after another has recovered the machine", async (context) => {
     const site = await natsSite(context);
     const workers = await Promise.all([site.start(), site.start()]);
-    await hangs(site, workers[0]);
     const bmc = site.rack.bmcs.get("gpu") as RedfishBmc;
     const { promise, resolve } = Promise.withResolvers<WorkerProcess>();
     bmc.intercept = ({ method, path }) => {
@@ -130,6 +134,7 @@ describe.concurrent("several workers on nats-server", { tags: "peer" }, () => {
       void owner.signal("SIGSTOP").then(() => resolve(owner));
       return undefined;
     };
+    await hang(site);
     const owner = await promise;
     const other = owner === workers[0] ? workers[1] : workers[0];
     await settled(site, other, context.expect);

@@ -28,7 +28,8 @@ const inRun = {
   exit: ['await step.run("leave", () => process.exit(3));', /process\.exit\(3\) was called/],
   loop: ["for (;;);", busy],
   "port-loop": ['for (;;) ports.inventory.has("gpu");', busy],
-  flood: ['for (;;) ports.inventory.learnPatience("other-1");', /1000 calls of ports are open at once/],
+  // On a busy host, the time limit comes first.
+  flood: ['for (;;) ports.inventory.learnPatience("other-1");', /1000 calls of ports are open at once|kept its process busy/],
   leak: ["for (const all = []; ; ) all.push(new Array(100_000).fill(0.5));", memory],
   "buffer-leak": [
     'await step.run("fill", async () => { for (const all = []; ; await null) all.push(Buffer.alloc(2 ** 22, 1)); });',

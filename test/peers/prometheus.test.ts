@@ -49,7 +49,7 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
   const parts = { supply: "ok", fan: "failed", memory: "unknown", drive: "ok" } as const;
   const hardware = { health: "failed", system: "ok", parts, faults: [part, part, part], firmware: { bios: '"} 1' }, readAt: "2026-01-01" };
   const diagnosis = { code: "not-ready", since: "2026-01-01T00:00:00Z" } as const;
-  const readiness = { state: "blocked", code: "bmc-login" } as const;
+  const readiness = { state: "blocked", code: "bmc-login", class: "fault" } as const;
   const controllers = [{ name: "recovery", state: "ok", lastSuccessAt: 1000 }];
   const fleet: FleetFigures = {
     machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware, diagnosis, readiness })),
