@@ -157,7 +157,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
     TRUENAS_KEY: "key",
     SIGN_ON_SECRET: "secret",
     GATE_TOKEN: "token",
-    TICKETS_TOKEN: "token",
+    TICKETS_TOKEN: "a-long-token",
     BMC_PASSWORD: "c0rrect-horse",
     BMC_ADMIN_PASSWORD: "c0rrect-horse",
     AMT_PASSWORD: "c0rrect-horse",
