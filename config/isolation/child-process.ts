@@ -72,12 +72,7 @@ function endGroup(pid: number | undefined): void {
 
 export function startChild(options: ChildOptions, listeners: ChildListeners): Child {
   const script = fileURLToPath(import.meta.resolve("#config/isolation/child.ts"));
-  // A small young generation saves 15 MiB.
-  const flags = [
-    "--disable-warning=ExperimentalWarning",
-    "--max-semi-space-size=2",
-    `--max-old-space-size=${2 * mebibytes(options.memoryBytes)}`,
-  ];
+  const flags = ["--disable-warning=ExperimentalWarning", `--max-old-space-size=${2 * mebibytes(options.memoryBytes)}`];
   const cache = process.env.NODE_COMPILE_CACHE ?? getCompileCacheDir();
   const child = spawn(process.execPath, [...flags, script, JSON.stringify(options)], {
     // A process group of its own, which a terminal's Ctrl-C does not reach.
