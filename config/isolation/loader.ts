@@ -1,4 +1,4 @@
-// When the site's functions are loaded anew, and what a file that cannot be loaded means for a start, a reload and a check.
+// When the site's functions are reloaded, and what a file that cannot be loaded means for a start, a reload and a check.
 import { createMemoryStore, type FunctionSpec, systemClock } from "#events";
 import { folderVersion, functionFiles } from "../wire/function-files.ts";
 import { digestOf } from "../wire/function-sources.ts";
