@@ -2,7 +2,7 @@ import type { Failover } from "#adapters/operator/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { readFirmware } from "../fleet/boots.ts";
 import type { MachineFacts } from "../fleet/status.ts";
-import { hungAfterMs, lateMs, type SignalRecord, validCalibration } from "../recovery/rules/evidence.ts";
+import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../recovery/rules/evidence.ts";
 import { cutAfterMs } from "../recovery/suspicion.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
@@ -20,13 +20,15 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
   const record = (await ports.history.evidence?.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
-  const calibration = isUnreadable || power?.disproved ? undefined : valid;
+  // Probing begins when the lease is late, and a restart could have hidden in a longer time than this.
+  const hasSlowLease = lateMs(node) > maxGapMs;
+  const calibration = isUnreadable || hasSlowLease || power?.disproved ? undefined : valid;
   const isLearned = await ports.inventory.learnPatience?.(name);
   const patienceMs = milliseconds(ports.inventory.patience(name));
   const waitMs = calibration ? Math.min(patienceMs, await cutAfterMs(name, calibration, ports)) : patienceMs;
   const after = (ms: number): number => Math.ceil((ms + milliseconds(offFor) + fenceMs) / 1000) * 1000;
   const hungMs = after(Math.max(unknownMs, waitMs));
-  const offMs = bmcProves && !record.isDisproved && !power?.disproved ? after(lateMs) : undefined;
+  const offMs = bmcProves && !record.isDisproved && !power?.disproved ? after(Math.min(unknownMs, lateMs(node))) : undefined;
   const times = [
     `about ${humanDuration(hungMs)} after a hang${calibration && cutRestarting ? " or a crash with a restart" : ""}`,
     ...(offMs === undefined ? [] : [`${humanDuration(offMs)} after its BMC reads Off`]),
@@ -35,6 +37,7 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
     !bmcProves && shorterPatience,
     bmcProves && !valid && calibrationAdvice(name, record),
     valid && power?.disproved && `its BMC has reported Off while it ran: lightsout drill ${name}`,
+    hasSlowLease && "its kubelet renews its lease too rarely for an early cut: set nodeLeaseDurationSeconds to the default of 40",
     isUnreadable && `its BMC no longer reports the boot signal (${valid.signal}): clear the BMC's log if it is full`,
     bmcProves &&
       !isLearned &&

@@ -1,5 +1,6 @@
 import { cordonedByUs, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import type { RuntimeContext } from "#events";
+import { lateMs } from "../recovery/rules/evidence.ts";
 
 /** A change of a machine's Node. `returning` is Ready, but cordoned by Lightsout or tainted out of service. */
 export interface Sighting {
@@ -28,8 +29,6 @@ interface Watched {
   pause?: { readonly from: number; readonly to: number };
 }
 
-/** A kubelet renews its lease every 10 s. */
-const pauseMs = 15_000;
 /** A kubelet can renew its lease before it reports its new boot. */
 const reportsBootMs = 60_000;
 /** Kubernetes notices a silence sooner. An older lease was stuck while the kubelet kept reporting. */
@@ -63,7 +62,7 @@ export function createSightings(
     const wasDown = known.sighting.state === "down";
     const hasRestarted = !wasDown && node.bootID !== before.bootID;
     if (hasRestarted || node.leaseRenewed !== before.leaseRenewed || (wasDown && state !== "down")) {
-      if (now - known.renewedAt > pauseMs) known.pause = { from: known.renewedAt, to: now };
+      if (now - known.renewedAt > lateMs(node)) known.pause = { from: known.renewedAt, to: now };
       known.renewedAt = now;
     }
     known.node = node;

@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { Evidence } from "./evidence.ts";
 import { fromPicture, readOutage } from "./outage.ts";
-import { lateMs, withLateAsUnknown } from "./rules/evidence.ts";
+import { lateMs, renewalMs, withLateAsUnknown } from "./rules/evidence.ts";
 import { createSuspect, type ProbedSuspect } from "./suspect.ts";
 import { type Lease, suspicionOf } from "./suspicion.ts";
 
@@ -19,8 +19,9 @@ const probeEveryMs = 3000;
 /** After its first two minutes, a suspect is probed less often, and after ten no longer. */
 const later = { afterMs: 120_000, everyMs: 9000, untilMs: 600_000 };
 const maxSuspects = 32;
+const never = Number.POSITIVE_INFINITY;
 /** A lease is late only if another was renewed this much later. Otherwise the API or the watch may have stalled. */
-const witnessMs = 5000;
+const witnessMs = ({ node }: Lease): number => Math.max(5000, lateMs(node) - 10_000);
 /** A kubelet reports its new boot id at most this long after its first lease. */
 const reportMs = 60_000;
 
@@ -42,14 +43,15 @@ export function lateLeasesController(options: {
   const { evidence, limits, ports, runtime, tickMs = 1000 } = options;
   const { clock } = runtime;
   const leases = new Map<string, Lease>();
-  /** The leases that are not late, in the order of their renewals, so that a round reads only the oldest. */
-  const timely = new Set<Lease>();
+  /** The leases that are not late, by how often they are renewed. Each set is in the order of renewals, so a round reads only its oldest. */
+  const timely = new Map<number, Set<Lease>>();
   const probing = new Map<string, Probing>();
   /** Silences that have ended with an unmoved signal. One that a new boot id follows was a kexec. */
   const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
   let nodes: readonly NodeView[] = [];
   let newestAt = 0;
-  let isResting = false;
+  /** When the present pause ends, or 0 during a round. A lease of a shorter duration may become late before that. */
+  let pausesUntil = 0;
 
   const drop = (machine: string): void => {
     probing.delete(machine);
@@ -68,17 +70,17 @@ export function lateLeasesController(options: {
     evidence.late.delete(machine);
     const lease: Lease = { machine, node, renewedAt: clock.mono(), wasSeenRenewed: before !== undefined };
     leases.set(machine, lease);
-    if (node.leaseRenewed !== undefined) timely.add(lease);
+    const everyMs = renewalMs(node);
+    if (node.leaseRenewed !== undefined) timely.set(everyMs, (timely.get(everyMs) ?? new Set()).add(lease));
     if (!before) return;
-    timely.delete(before);
+    for (const queue of timely.values()) queue.delete(before);
     newestAt = lease.renewedAt;
   };
 
-  /** Until the oldest lease is late; `undefined` if that needs the renewal of another lease first. */
-  const untilLateMs = (): number | undefined => {
-    const [oldest] = timely;
-    return oldest && newestAt - oldest.renewedAt >= witnessMs ? oldest.renewedAt + lateMs - clock.mono() : undefined;
-  };
+  /** Until a lease is late; infinite if that needs the renewal of another lease first. */
+  const leftMs = (lease: Lease | undefined): number =>
+    lease && newestAt - lease.renewedAt >= witnessMs(lease) ? lease.renewedAt + lateMs(lease.node) - clock.mono() : never;
+  const untilLateMs = (): number => Math.min(...timely.values().map(([oldest]) => leftMs(oldest)));
 
   const onPicture = (picture: Picture, wake: () => void): void => {
     nodes = picture.nodes;
@@ -87,18 +89,20 @@ export function lateLeasesController(options: {
       return;
     }
     for (const node of picture.changed) if (node.machine !== undefined && ports.inventory.has(node.machine)) see(node.machine, node);
-    if (!isResting || untilLateMs() === undefined) return;
-    isResting = false;
+    if (pausesUntil === 0 || clock.mono() + untilLateMs() >= pausesUntil - tickMs) return;
+    pausesUntil = 0;
     wake();
   };
 
   const takeLate = (): Lease[] => {
     const late: Lease[] = [];
-    for (const lease of timely) {
-      if (clock.mono() - lease.renewedAt < lateMs || newestAt - lease.renewedAt < witnessMs) break;
-      timely.delete(lease);
-      evidence.late.add(lease.machine);
-      late.push(lease);
+    for (const queue of timely.values()) {
+      for (const lease of queue) {
+        if (leftMs(lease) > 0) break;
+        queue.delete(lease);
+        evidence.late.add(lease.machine);
+        late.push(lease);
+      }
     }
     return late;
   };
@@ -159,15 +163,15 @@ export function lateLeasesController(options: {
     everyMs: tickMs,
     watch: ({ wake }) => options.cluster.watch((picture) => onPicture(picture, wake)),
     async reconcile(round: Round): Promise<number> {
-      isResting = false;
+      pausesUntil = 0;
       const late = takeLate();
       if (late.length > 0) await suspect(late, round);
       startProbes(round);
       if (ended.size > 0) await noteKexecs();
       if (probing.size > 0) return Math.min(tickMs, probeEveryMs);
-      const nextMs = untilLateMs() ?? (ended.size > 0 ? lateMs : undefined);
-      isResting = nextMs === undefined;
-      return Math.max(tickMs, nextMs ?? resyncMs);
+      const pauseMs = Math.max(tickMs, Math.min(untilLateMs(), ended.size > 0 ? reportMs / 4 : resyncMs));
+      pausesUntil = clock.mono() + pauseMs;
+      return pauseMs;
     },
   };
 }

@@ -19,7 +19,6 @@ import { gpusOf } from "./workloads.ts";
 
 /** A Node becomes Unknown this long after its kubelet has stopped reporting. */
 const monitorGraceMs = 40_000;
-const leaseEveryMs = 10_000;
 
 /** The cluster port for simulated machines: cordons record their owner, taints detach storage, drains respect PodDisruptionBudgets. */
 export function createFakeCluster(options: { clock: Clock; site: string; machines: readonly FakeMachine[]; api: FakeApi }): Cluster {
@@ -224,6 +223,7 @@ const renewalOf = memoize((count: number) => `renewal ${count}`, 100);
 function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
   const lastReport = machine.lastReport();
+  const { leaseSeconds = 40 } = host;
   const ready = readyOf(machine, now);
   const taints: string[] = [];
   for (const key in node.taints) taints.push(`${key}=${node.taints[key]}`);
@@ -243,8 +243,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     taints,
     labels: { ...node.labels },
     gpus: host.hasDra ? { allocatable: 0, capacity: 0 } : { allocatable: gpusOf(machine), capacity: facts.gpus },
-    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastReport / leaseEveryMs)),
-    leaseSeconds: 40,
+    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastReport / (leaseSeconds * 250))),
+    leaseSeconds,
     addresses: addressesOf(machine),
   };
   if (ready === "false") view.readyReason = notReadyOf(machine, now) ?? "KubeletNotReady";

@@ -137,6 +137,8 @@ export interface HostFaults {
   sick: string | undefined;
   /** The kubelet still reports, but no longer renews its lease. */
   leaseStuck: boolean;
+  /** The duration of its lease, which the kubelet renews after a quarter of that. Default 40. */
+  leaseSeconds?: number;
   /** The kubelet answers requests, whatever state the Node shows. */
   kubeletAnswers: boolean;
   /** Volumes stay attached in spite of the out-of-service taint. */

@@ -28,8 +28,10 @@ export interface SignalRecord {
   readonly baseline?: BootSignals & { readonly bootId: string };
 }
 
-/** A kubelet renews its lease every 10 s. */
-export const lateMs = 15_000;
+/** How often a kubelet renews its lease: after a quarter of the lease's duration, by default every 10 s. */
+export const renewalMs = (node: Pick<NodeView, "leaseSeconds"> | undefined): number => (node?.leaseSeconds || 40) * 250;
+/** How long after its last renewal a lease is late. */
+export const lateMs = (node: Pick<NodeView, "leaseSeconds"> | undefined): number => renewalMs(node) + Math.max(5000, renewalMs(node) / 2);
 /** A longer pause between two readings could hide a restart. So a signal must stay moved for this long to be calibrated. */
 export const maxGapMs = 20_000;
 
