@@ -3,6 +3,7 @@ import type { Ports } from "../define.ts";
 import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
 import { checkRecovered } from "./checks.ts";
 import { cordonLost } from "./cordon-lost.ts";
+import { isInMaintenance } from "./maintenance.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { orBackInService, proveReturned, uncordon } from "./service.ts";
@@ -55,7 +56,10 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
 
   // Somebody may be working inside a silent machine, so only its owner can allow a start without a question.
   const unasked = { ...powerOn(machine, ports), within: "1m" } as const;
-  if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
+  const mayStart =
+    facts.foundOff === "power-on" &&
+    !(await step.read("see whether it is in maintenance", (signal) => isInMaintenance(machine, ports, signal)));
+  if (!mayStart || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
     const ask =
       `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached. Lightsout can only wake it. ` +
       `If it is hung, power it off manually. If it is off, somebody may be working on it. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;

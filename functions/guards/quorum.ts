@@ -9,7 +9,7 @@ import {
   reviveRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
+import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
 import { hasEtcdFailedToStart } from "../probes/etcd-service.ts";
 import {
   byOperator,
@@ -18,6 +18,7 @@ import {
   isNameConfirmed,
   isPreflight,
   mayStopWork,
+  recovers,
   worksWithoutCluster,
 } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
@@ -36,7 +37,8 @@ interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd
 /**
  * Allows one control plane to go down at a time, across all functions, and only if etcd responds and keeps a healthy quorum without it. A
  * run reserves the only slot before it checks etcd, so that two runs cannot rely on each other's machine, and keeps it until it ends or
- * has to wait. By confirming the machine's name, an operator can take down the only control plane, restart one of two for an upgrade or a
+ * has to wait. The recovery of a member that is down needs no slot while all others are healthy.
+ * By confirming the machine's name, an operator can take down the only control plane, restart one of two for an upgrade or a
  * configuration change, or force any off with `--hard`. Asks for approval if neither Talos nor `etcd` is configured.
  */
 export function quorumGuard(options: QuorumOptions): BuiltinGuard {
@@ -68,6 +70,8 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
       if (exempt) return exempt;
       const holder = await slot.take(intent.run);
       if (holder !== undefined && isHardOrder(intent)) return answerWhileTaken(holder, intent);
+      if (holder !== undefined && (await recoversDeadMember(intent, options)))
+        return allow(`its etcd member is down and all others are healthy, so it does not wait for run ${holder}`);
       const busy = await oneAtATime(holder);
       if (busy) return busy;
       // A run that may not act gives the slot back, because the recovery of the machine that it waits for may need the slot. At this point
@@ -95,6 +99,19 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
       holder,
     );
   }
+}
+
+/**
+ * Whether the act recovers a member that is down while all others are up. That costs no quorum, so it needs no slot: the run that has the
+ * slot cannot take its own machine down until this member responds again.
+ */
+async function recoversDeadMember(intent: ActIntent, options: QuorumOptions): Promise<boolean> {
+  if (!recovers(intent) || !canAskEtcd(options)) return false;
+  const [[own], others] = await Promise.all([
+    askMembers([intent.machine], etcdOf(options), AbortSignal.timeout(askMs / 2)),
+    judgeByEtcd(intent, options),
+  ]);
+  return own?.status === undefined && others.says === "allow";
 }
 
 /**

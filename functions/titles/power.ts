@@ -55,6 +55,7 @@ export const powerTitles: TitleTable = {
     "see whether it lacks an agent": "Check for a shutdown agent",
     "see whether it only seems off": "Check whether the machine is confirmed off",
     "see whether it is attested off": "Check for an operator's power-off confirmation",
+    "see whether it is in maintenance": "Check for maintenance marks",
     "see whether it is suspended": "Check whether the machine is suspended",
     "see whether it answers": "Check whether the machine responds",
     "see what answers now": "Check the machine and its BMC",

@@ -1,5 +1,6 @@
 import { explain, isDecidedByPerson, type Json, type Step, withTimeout } from "#events";
 import type { Ports } from "../../define.ts";
+import { isInMaintenance } from "../../fragments/maintenance.ts";
 import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { answerOrReason, type ProbePorts } from "../../probes/lost.ts";
 import { powerOnQuestion } from "../../rules/journals.ts";
@@ -41,17 +42,18 @@ const evidenceAgeMs = 15 * 60_000;
  * in the BMC's log must show the failure, and be from the time of the loss. An entry without a date proves nothing, nor does a log that
  * cannot be read.
  */
-async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: ProbePorts, signal?: AbortSignal): Promise<boolean> {
+async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: ProbePorts, signal: AbortSignal): Promise<boolean> {
   if (ports.inventory.machine(machine).foundOff !== "power-on") return false;
   const log = await answerOrReason(() => ports.power.of(machine).eventLog({ limit: 16 }, signal));
   const last = typeof log === "string" ? undefined : log.findLast((entry) => entry.power !== undefined);
   if (!last?.at || !lostAt || !(Date.parse(last.at) >= Date.parse(lostAt) - evidenceAgeMs)) return false;
-  return last.power === "ac-lost" || last.power === "ac-restored";
+  // In maintenance, a power failure is probably someone who pulled the plug.
+  return (last.power === "ac-lost" || last.power === "ac-restored") && !(await isInMaintenance(machine, ports, signal));
 }
 
 /**
  * Asks a person about a machine that was found off and that this run did not switch off. Nobody is asked if an earlier run of ours did it,
- * or if it was a power failure and the owner allows us to switch the machine on again. Returns false if it has started meanwhile.
+ * or if it was a power failure outside maintenance and the owner allows us to switch the machine on again. Returns false if it has started meanwhile.
  */
 export async function askIfFoundOff(
   machine: string,
