@@ -7,8 +7,8 @@ import { cut, explain, ignoreDeviceFailure, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { runsOtherOs } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
-import type { Baseline, Item, Reading, Unread } from "./rules/baseline.ts";
-import { gpuItem, gpuSetup } from "./rules/gpus.ts";
+import type { Baseline, CardReading, Item, Reading, Unread } from "./rules/baseline.ts";
+import { areCardsInDoubt, gpuItem, gpuSetup } from "./rules/gpus.ts";
 
 export type BaselinePorts = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
 
@@ -43,15 +43,17 @@ export async function readProvided(
     return devices?.map(({ id, isReady, name }) => ({ id, name, ...(!isReady && { amount: 0 }) })) ?? "the setting `storage` excludes them";
   };
   const mayUseDra = node.gpus.capacity === 0 && baseline.items.some(({ kind }) => kind === "gpus");
-  const [devices, longhorn, ceph, draGpus] = await Promise.all([
-    readDevices(machine, node, ports, signal),
+  const talos = findTalos(machine, node, ports, signal).catch(whyUnread);
+  const [devices, cards, longhorn, ceph, draGpus] = await Promise.all([
+    talos.then((found) => readDevices(found, signal)),
+    areCardsInDoubt(baseline, node) ? talos.then((found) => readCards(machine, node, found, signal)) : undefined,
     ofStorage("longhorn").catch(whyUnread),
     ofStorage("ceph").catch(whyUnread),
     mayUseDra ? ports.cluster.draGpus(machine.name, signal).catch(ignoreDeviceFailure) : 0,
   ]);
   signal.throwIfAborted();
   const answers = { ...answersOfNode(node), ...devices, longhorn, ceph };
-  return { ...collect(answers), boot: node.bootID, gpuSetup: gpuSetup(machine, node), hasMovedToDra: Boolean(draGpus) };
+  return { ...collect(answers), boot: node.bootID, gpuSetup: gpuSetup(machine, node), hasMovedToDra: Boolean(draGpus), cards };
 }
 
 function answersOfNode(node: NodeView): Record<"gpus" | "resources" | "memory" | "cores", Answer> {
@@ -64,13 +66,16 @@ function answersOfNode(node: NodeView): Record<"gpus" | "resources" | "memory" |
   };
 }
 
-async function readDevices(
-  machine: Machine,
-  node: NodeView,
-  ports: BaselinePorts,
-  outer: AbortSignal,
-): Promise<Record<"disks" | "links" | "rdma", Answer>> {
-  const talos = await findTalos(machine, node, ports, outer).catch(whyUnread);
+/** Counts the cards that are on the PCI bus and that GPU feature discovery sees, as far as either is known. */
+async function readCards(machine: Machine, node: NodeView, talos: Talos | string, signal: AbortSignal): Promise<CardReading | undefined> {
+  const onBus = typeof talos === "string" ? undefined : await talos.nvidiaGpus(withTimeout(signal, timeoutMs)).catch(ignoreDeviceFailure);
+  const present = Math.min(onBus ?? Number.POSITIVE_INFINITY, Number(node.labels["nvidia.com/gpu.count"]) || Number.POSITIVE_INFINITY);
+  if (!Number.isFinite(present)) return undefined;
+  const { allocatable, capacity } = node.gpus;
+  return { present, declared: machine.gpus, areAllOffered: allocatable === capacity && capacity % present === 0 };
+}
+
+async function readDevices(talos: Talos | string, outer: AbortSignal): Promise<Record<"disks" | "links" | "rdma", Answer>> {
   if (typeof talos === "string") return { disks: talos, links: talos, rdma: talos };
   const signal = withTimeout(outer, timeoutMs);
   const [disks, links, rdma] = await Promise.all([

@@ -30,5 +30,5 @@ export const diagnosisMeanings: Readonly<Record<DiagnosisCode, string>> = {
   "not-ready": "The kubelet gives another reason",
   "startup-taint": "The Node is Ready, but keeps a taint such as node.cilium.io/agent-not-ready",
   "gpus-missing":
-    "Fewer GPUs than the gpus setting or the baseline. A change of NVIDIA's MIG, plugin or workload labels resets the baseline",
+    "Fewer GPUs than the gpus setting or the baseline. A change of time-slicing, or of NVIDIA's MIG, plugin or workload labels, resets the baseline",
 };

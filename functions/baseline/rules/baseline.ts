@@ -33,6 +33,14 @@ export interface Unread {
   readonly why: string;
 }
 
+/** The physical GPUs of a machine. */
+export interface CardReading {
+  readonly present: number;
+  readonly declared: number;
+  /** The Node's whole capacity is allocatable, and divides evenly among the cards. */
+  readonly areAllOffered: boolean;
+}
+
 /** What a Ready machine provides now. A kind that is neither `read` nor `unread` cannot be judged in the Node's present state. */
 export interface Reading {
   readonly boot: string;
@@ -42,6 +50,8 @@ export interface Reading {
   readonly gpuSetup: string;
   /** A DRA driver offers the GPUs that a device plugin offered before. */
   readonly hasMovedToDra: boolean;
+  /** Only read while the count of GPUs or of cards is in doubt. */
+  readonly cards?: CardReading | undefined;
 }
 
 /** The most that a machine has provided. The record changes only when the machine does, so a steady fleet costs no writes. */
@@ -54,6 +64,8 @@ export interface Baseline {
   readonly ignored?: readonly string[];
   readonly acceptedAt?: number;
   readonly gpuSetup?: { readonly is: string; readonly changedAt?: number };
+  /** How many physical GPUs it has had at most, and how many of them are missing now. */
+  readonly cards?: { readonly most: number; readonly missing: number } | undefined;
 }
 
 export const isIgnored = ({ ignored = [] }: Baseline, { kind, name }: Item): boolean => ignored.includes(kind) || ignored.includes(name);

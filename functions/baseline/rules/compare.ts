@@ -58,7 +58,7 @@ function withUnread({ unread: before = [], ...baseline }: Baseline, { boot, unre
 /** Makes a reading the baseline. Kinds that were not read stay as they are. */
 export function accept(baseline: Baseline, reading: Reading, now: number): Baseline {
   const items = baseline.items.filter((item) => !reading.read.includes(item.kind));
-  return compare({ ...baseline, items, acceptedAt: now }, reading, { learns: true, now });
+  return compare({ ...baseline, items, cards: undefined, acceptedAt: now }, reading, { learns: true, now });
 }
 
 /** Replaces the list of kinds and items that are not compared, and forgets their items. */

@@ -1,4 +1,4 @@
-// GPUs are an item like any other, except that operators change their number on purpose, with labels.
+// GPUs are an item like any other, except that operators change their number on purpose, with labels or time-slicing.
 import { isGpuResource, type NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { present } from "#events";
@@ -29,19 +29,46 @@ export function firstBaseline(machine: string, stored: StoredGpuCount | undefine
   return { machine, items: had > 0 ? [gpuItem(had)] : [], gpuSetup: { is: setup, ...present({ changedAt }) } };
 }
 
-export const withoutGpus = (baseline: Baseline): Baseline => ({ ...baseline, items: baseline.items.filter((item) => !isGpuItem(item)) });
+export const withoutGpus = ({ cards: _, ...baseline }: Baseline): Baseline => ({
+  ...baseline,
+  items: baseline.items.filter((item) => !isGpuItem(item)),
+});
+
+const countOf = ({ items }: Pick<Baseline, "items">): number => items.find(({ kind }) => kind === "gpus")?.amount ?? 0;
+
+/** Whether the cards must be counted. That takes a request, so a steady machine is spared. */
+export const areCardsInDoubt = (baseline: Baseline, { gpus }: NodeView): boolean =>
+  gpus.capacity > 0 && (baseline.cards?.missing !== 0 || gpus.allocatable !== countOf(baseline));
+
+/** Whether the same cards count as fewer GPUs, as when time-slicing is reduced. */
+function isResliced(baseline: Baseline, reading: Reading): boolean {
+  const most = baseline.cards?.most ?? 0;
+  return most > 0 && reading.cards?.areAllOffered === true && reading.cards.present >= most && countOf(reading) < countOf(baseline);
+}
+
+function withCards(baseline: Baseline, { cards }: Reading): Baseline {
+  if (!cards) return baseline;
+  // Only NVIDIA's cards are counted, so the declared ones may be of another make.
+  const most = Math.max(baseline.cards?.most ?? 0, cards.present, cards.present > 0 ? cards.declared : 0);
+  return { ...baseline, cards: { most, missing: most - cards.present } };
+}
 
 /** Forgets the GPUs if an operator has changed how they are offered. */
-export function withGpuSetup(baseline: Baseline, { gpuSetup: is, hasMovedToDra }: Reading, now: number): Baseline {
-  if (!baseline.gpuSetup) return { ...baseline, gpuSetup: { is } };
-  return baseline.gpuSetup.is === is && !hasMovedToDra ? baseline : { ...withoutGpus(baseline), gpuSetup: { is, changedAt: now } };
+export function withGpuSetup(baseline: Baseline, reading: Reading, now: number): Baseline {
+  const { gpuSetup: is, hasMovedToDra } = reading;
+  if (!baseline.gpuSetup) return withCards({ ...baseline, gpuSetup: { is } }, reading);
+  const isSame = baseline.gpuSetup.is === is && !hasMovedToDra && !isResliced(baseline, reading);
+  // If the count has dropped before the cards were ever counted, one may be gone already.
+  const isComparable = baseline.cards !== undefined || countOf(reading) >= countOf(baseline);
+  if (isSame) return isComparable ? withCards(baseline, reading) : baseline;
+  return { ...withoutGpus(baseline), gpuSetup: { is, changedAt: now } };
 }
 
 export const areGpusSettled = ({ gpuSetup: setup }: Baseline, now: number): boolean =>
   setup?.changedAt === undefined || now - setup.changedAt >= setupMs;
 
 /** The most GPUs that the Node has offered with its present setup. */
-export function learnedGpus({ gpuSetup: setup, items }: Baseline, machine: Machine, node: NodeView): number {
-  const count = items.find(({ kind }) => kind === "gpus")?.amount ?? 0;
-  return count > 0 && setup?.is === gpuSetup(machine, node) ? count : 0;
+export function learnedGpus(baseline: Baseline, machine: Machine, node: NodeView): number {
+  const count = countOf(baseline);
+  return count > 0 && baseline.gpuSetup?.is === gpuSetup(machine, node) ? count : 0;
 }

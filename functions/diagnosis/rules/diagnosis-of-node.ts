@@ -169,11 +169,18 @@ export const tainted: Rule = (symptoms) => {
   };
 };
 
-export const gpusMissing: Rule = (symptoms) =>
-  lackOfGpus(symptoms) && {
+export const gpusMissing: Rule = (symptoms) => {
+  const { baseline, machine, node } = symptoms;
+  const lack = lackOfGpus(symptoms);
+  if (!lack) return undefined;
+  // Only the learned count speaks of a loss, and an operator may have lowered that on purpose.
+  const mayBeIntended = lack.offered >= Math.max(1, machine.gpus, node?.gpus.capacity ?? 0) && !baseline?.cards?.missing;
+  const check = "Check its driver and its device plugin, and then the cards and their power cables";
+  return {
     code: "gpus-missing",
     summary: "GPUs are missing",
     evidence: ofGpus(symptoms),
-    remedy: reboot,
-    hands: "Check its driver and its device plugin, and then the cards and their power cables",
+    remedy: mayBeIntended ? hands : reboot,
+    hands: mayBeIntended ? `${check}. If the lower count is intended: lightsout baseline accept ${machine.name}` : check,
   };
+};
