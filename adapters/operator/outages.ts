@@ -94,7 +94,7 @@ export interface Availability {
 
 /** A repeat offender, or a cause that the outages of several machines share. */
 export interface OutagePattern {
-  readonly kind: "machine" | "workload" | "version" | "signature";
+  readonly kind: "machine" | "workload" | "version" | "signature" | "group";
   readonly subject: string;
   readonly machines: readonly string[];
   readonly outages: number;

@@ -4,17 +4,18 @@ import { createRuns, createStorms, ignoreDeviceFailure, type RuntimeContext, rea
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
+import { lateMs } from "../recovery/rules/evidence.ts";
 import { fleet } from "../rules/storms.ts";
 import { newVersionsAt } from "./rules/machine-log.ts";
-import type { MachineLog, OutageRecord } from "./rules/outage.ts";
+import type { MachineLog, OutageRecord, Span } from "./rules/outage.ts";
 import {
   causeInRuns,
   enderOf,
   hasDisrupted,
   hasFailed,
-  hasFenced,
   type JournaledRun,
   podsFreedAt,
+  treatedAsFailedAt,
   waitsIn,
   wasFoundOff,
 } from "./rules/runs.ts";
@@ -76,9 +77,11 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
       const { at, isPartial } = timeOf(sighting, lastEnd);
       const start = Math.min(clock.now(), Math.max(at, lastEnd));
       const cause = facts.entry.shed ? "power-failure" : given;
+      // An outage starts at a lease renewal, which comes before the act that caused it.
+      const actedIn: Span = [lastEnd, start + lateMs(sighting.node ?? facts.node)];
       const why = cause
         ? { planned: false, cause }
-        : (causeInRuns(await runsSince(isPartial ? lastEnd : start, machine), [lastEnd, start]) ?? causeOnNode(sighting, facts, site));
+        : (causeInRuns(await runsSince(isPartial ? lastEnd : start, machine), actedIn) ?? causeOnNode(sighting, facts, site));
       // A fence may have removed the pods already.
       const known = facts.incident?.bootID === bootId && facts.incident.openedAt >= start ? facts.incident : undefined;
       const pods = known?.workloads ? [] : ((await cluster.pods(machine).catch(ignoreDeviceFailure)) ?? []);
@@ -104,15 +107,18 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
       const runs = await runsSince(start, machine);
       // After Lightsout's own power cut, "off" and a new boot say nothing about the cause.
       const isUntouched = !runs.some((run) => hasDisrupted(run, [start, until]));
-      const isFailed =
-        outage.planned && runs.some((run) => (run.run === causedBy?.run ? hasFailed(run, until) : hasFenced(run, [start, until])));
+      const hasRunFailed = outage.planned && runs.some((run) => run.run === causedBy?.run && hasFailed(run, until));
+      const failedAt = outage.planned && !hasRunFailed ? treatedAsFailedAt(runs, [start, until]) : undefined;
+      const isFailed = hasRunFailed || failedAt !== undefined;
       const endBootId = ending?.state === "up" ? ending.node?.bootID : undefined;
       let cause = isUntouched && !ending ? diagnosedCause(outage, facts) : outage.cause;
       if (cause === "silent" && wasFoundOff(runs, [start, until])) cause = "off";
       if (isUntouched && endBootId && endBootId !== bootId && (cause === "silent" || cause === "not-ready")) cause = "restarted";
       return {
         planned: outage.planned && !isFailed,
-        cause: isFailed ? "failed-run" : cause,
+        failedAt: outage.failedAt ?? failedAt,
+        // Nobody is known to have wanted a shutdown that was only announced, so it keeps its cause and counts toward patterns.
+        cause: isFailed && cause !== "announced" ? "failed-run" : cause,
         inStorm: outage.inStorm || (await isInStorm(start, facts)) || undefined,
         podsFreedAt: outage.podsFreedAt ?? podsFreedAt(runs, outage, until),
         ...waitsIn(runs, outage, until),

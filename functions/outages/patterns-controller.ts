@@ -3,7 +3,7 @@ import type { Ports } from "../define.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
 import { coverageKey, patternsRecord, readOutageLog } from "./records.ts";
 import type { OutageRecord } from "./rules/outage.ts";
-import { countedOutages, findPatterns, sharedTraits, stableWorkload } from "./rules/patterns.ts";
+import { countedOutages, findPatterns, ownOutages, sharedTraits, stableWorkload } from "./rules/patterns.ts";
 
 const maxStored = 100;
 const settleMs = 3 * 60_000;
@@ -48,7 +48,7 @@ export function outagePatternsController(
       const isSettled = ({ end, start }: OutageRecord): boolean => end !== undefined || clock.now() - start > settleMs;
       const all = countedOutages(outages, machines, clock.now()).filter(({ machine }) => inventory.has(machine));
       const counted = all.filter(isSettled);
-      const patterns = findPatterns(counted, machines, await countPods(counted, signal));
+      const patterns = findPatterns(counted, machines, await countPods(ownOutages(counted), signal));
       const offenders = patterns.flatMap(({ kind, subject }) => (kind === "machine" ? subject : []));
       const next = { offenders, patterns: patterns.slice(0, maxStored).map(patternRow) };
       await patternsRecord.change(store, (known = { offenders: [], patterns: [] }) => (isSameJson(known, next) ? undefined : next));

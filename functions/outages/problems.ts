@@ -1,5 +1,6 @@
 import { type OutagePattern, outageCauseText } from "#adapters/operator/port.ts";
 import { lightsout, listed, type Problem, stableId } from "#events";
+import { eventsOf } from "./rules/events.ts";
 import { dayMs } from "./rules/outage.ts";
 import { alternativesOf, type Pattern, patternDays } from "./rules/patterns.ts";
 
@@ -11,6 +12,7 @@ const maxSingle = 3;
 /** A signature quotes the kernel, and problems go to chat. So no sentence contains one. */
 function summaryOf({ kind, machines, outages, subject }: Pattern): string {
   if (kind === "machine") return `${subject} had ${outages.length} unplanned outages in ${patternDays} days`;
+  if (kind === "group") return `${listed(machines)} went down together ${eventsOf(outages).length} times in ${patternDays} days`;
   if (kind === "workload") return `${listed(machines)} went down while running ${subject}`;
   if (kind === "version") return `${listed(machines)} went down within a week of the upgrade to ${subject}`;
   return `${listed(machines)} crashed with the same signature`;
@@ -31,13 +33,18 @@ function sharedProblem(pattern: Pattern): Problem {
   const hasOneSignature = kind !== "signature" && signatures.size === 1 && !signatures.has(undefined);
   const others = [...alternativesOf(pattern), ...(hasOneSignature ? ["a crash signature"] : [])];
   const also = others.length > 0 ? `. They also share ${listed(others)}` : "";
+  const why =
+    kind === "group"
+      ? "Simultaneous outages suggest a shared power strip, circuit or switch"
+      : `${outages.length} unplanned outages on ${machines.length} machines share this ${kind}, which suggests a common cause`;
   return {
     kind: "shared-outages",
-    subject: `${kind}-${stableId(subject).slice(0, 8)}`,
+    // Two groups can have the same first machine, but not the same first outage.
+    subject: `${kind}-${stableId(kind === "group" ? `${subject} ${outages[0]?.start}` : subject).slice(0, 8)}`,
     severity: "normal",
     machines,
     what: summaryOf(pattern),
-    why: `${outages.length} unplanned outages on ${machines.length} machines share this ${kind}, which suggests a common cause${also}`,
+    why: why + also,
     commands: [lightsout("report"), lightsout("why", outages.at(-1)?.machine)],
   };
 }

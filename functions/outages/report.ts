@@ -23,7 +23,10 @@ export async function readReport(sources: Sources, query: ReportQuery): Promise<
   const { limit } = query;
   const log = await readOutageLog(runtime);
   const now = runtime.clock.now();
-  const span: Span = [query.since, Math.min(now, query.until ?? now)];
+  const until = Math.min(now, query.until ?? now);
+  // The report starts at the first observation. A period that ends before that stays as it was requested, all unknown.
+  const first = log.coverage?.since ?? until;
+  const span: Span = [first < until ? Math.max(query.since, first) : query.since, until];
   const gaps = unobservedIn(span, log.coverage, now);
   const measure = measureWithout(gaps);
   const period: Period = { span, observedMs: (some) => measure(clip(some, span)) };

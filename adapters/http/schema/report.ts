@@ -44,7 +44,7 @@ const outages = rows({
 });
 
 const segments = rows({ state: z.enum(["unplanned", "planned", "asleep", "off", "unknown"]), from: timestamp, to: timestamp });
-const patternKind = z.enum(["machine", "workload", "version", "signature"]);
+const patternKind = z.enum(["machine", "workload", "version", "signature", "group"]);
 
 export const outageReport = component<OutageReport>()(
   "OutageReport",

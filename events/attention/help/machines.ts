@@ -122,7 +122,7 @@ export const machineHelp = {
   },
   "shared-outages": {
     meaning: "Unplanned outages on several machines have something in common.",
-    causes: "The same workload, a recent upgrade, or the same kernel crash.",
+    causes: "The same workload, a recent upgrade, the same kernel crash, or a shared power strip, circuit or switch.",
     steps: [
       step("See the pattern", "lightsout report"),
       step("Compare the crash logs, then fix or roll back what the machines share", "lightsout log <machine> --crashes"),

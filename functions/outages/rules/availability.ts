@@ -1,6 +1,6 @@
 import type { Availability, DurationSummary, OutageReport } from "#adapters/operator/port.ts";
 import { outageCauseText } from "#adapters/operator/port.ts";
-import { podsFreedMs, recoveryMs, waitedMs } from "./durations.ts";
+import { partsOf, podsFreedMs, recoveryMs, waitedMs } from "./durations.ts";
 import type { MachineLog, OffPeriod, OutageRecord, Span } from "./outage.ts";
 import { clip, lengthOf } from "./spans.ts";
 
@@ -55,11 +55,14 @@ export function availabilityOf(histories: readonly MachineHistory[], period: Per
   let savedWh: number | undefined;
 
   function addOutage(outage: OutageRecord, logged: Span): void {
-    const downMs = downtimeOf(outage, logged, period);
-    const inGapsMs = downMs - observedMs(clip(spanOf(outage), logged));
+    const parts = partsOf(outage);
+    const plannedMs = downtimeOf(outage, clip(parts.planned, logged), period);
+    const unplannedMs = downtimeOf(outage, clip(parts.unplanned, logged), period);
+    const inGapsMs = plannedMs + unplannedMs - observedMs(clip(spanOf(outage), logged));
     knownMs += inGapsMs;
     sums.unknownMs -= inGapsMs;
-    times[outage.planned ? "plannedMs" : "unplannedMs"] += downMs;
+    times.plannedMs += plannedMs;
+    times.unplannedMs += unplannedMs;
     sums[outage.planned ? "plannedOutages" : "unplannedOutages"] += 1;
     if (outage.planned) return;
     sums.waitingMs += waitedMs(outage, span);
@@ -104,7 +107,7 @@ export function topCauses(outages: readonly OutageRecord[], period: Period): Out
       summary: evidence?.signature ? `crash: ${evidence.signature}` : outageCauseText({ cause }),
       outages: group.length,
       machines: new Set(group.map(({ machine }) => machine)).size,
-      downMs: group.reduce((sum, one) => sum + downtimeOf(one, period.span, period), 0),
+      downMs: group.reduce((sum, one) => sum + downtimeOf(one, clip(partsOf(one).unplanned, period.span), period), 0),
     })),
   );
   return rows.sort((a, b) => b.downMs - a.downMs || b.outages - a.outages);

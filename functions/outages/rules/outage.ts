@@ -18,6 +18,8 @@ export interface OutageRecord {
   /** Absent while the outage is open. */
   readonly end?: number | undefined;
   readonly planned: boolean;
+  /** It began as planned work, and has been unplanned since this time. */
+  readonly failedAt?: number | undefined;
   readonly cause: OutageCause;
   /** The run that took the machine down. */
   readonly causedBy?: { readonly run: string; readonly function: string } | undefined;

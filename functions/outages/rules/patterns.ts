@@ -1,12 +1,13 @@
 import type { OutageCause, OutagePattern } from "#adapters/operator/port.ts";
+import { eventsOf, failingTogether, machinesOf } from "./events.ts";
 import { dayMs, type MachineLog, type OutageRecord } from "./outage.ts";
 
 /** A machine with this many unexplained outages within `patternDays` is a repeat offender. */
 const offenderOutages = 3;
 export const patternDays = 30;
 
-/** This many machines that fail within `ms` have lost power or the network together. */
-const together = { machines: 3, ms: 60_000 };
+/** This many machines that fail at once have lost power or the network together. */
+const cutOffMachines = 3;
 /** What runs on most machines is present at every crash. So it is blamed only if this share of its pods or machines has failed. */
 const minShare = { workload: 0.25, version: 0.1 };
 /** Repairs have their own limits and problems. */
@@ -16,31 +17,33 @@ const hardwareFaults: readonly OutageCause[] = ["drive-failed", "part-failed"];
 /** Outages with one explanation. */
 export interface Pattern {
   readonly kind: OutagePattern["kind"];
-  /** The machine, workload, version or signature. */
+  /** The machine, workload, version or signature, or the first machine of a group. */
   readonly subject: string;
   readonly machines: readonly string[];
   /** Oldest first. */
   readonly outages: readonly OutageRecord[];
 }
 
-/** The outages of the last 30 days that say something about a machine or its software, oldest first. */
+/** The unplanned outages of the last 30 days that can be part of a pattern, oldest first. */
 export function countedOutages(all: readonly OutageRecord[], logs: ReadonlyMap<string, MachineLog>, now: number): OutageRecord[] {
   const recent = all.filter(({ cause, planned, start }) => !planned && !notCounted.includes(cause) && start > now - patternDays * dayMs);
   recent.sort((a, b) => a.start - b.start);
-  const simultaneous = new Set<OutageRecord>();
-  for (const [index, first] of recent.entries()) {
-    const group = recent.slice(index, index + together.machines).filter(({ start }) => start - first.start <= together.ms);
-    if (machinesOf(group).length === together.machines) for (const one of group) simultaneous.add(one);
-  }
   return recent.filter((one) => {
     const log = logs.get(one.machine);
-    if (!log || log.removedAt !== undefined || one.start < Math.max(log.since, log.clearedAt ?? 0)) return false;
-    // Crash evidence shows that the network was not the cause.
-    return one.evidence !== undefined || !(one.inStorm || simultaneous.has(one));
+    return log !== undefined && log.removedAt === undefined && one.start >= Math.max(log.since, log.clearedAt ?? 0);
   });
 }
 
-const machinesOf = (outages: readonly OutageRecord[]): string[] => [...new Set(outages.map(({ machine }) => machine))];
+/** Those of the counted outages that say something about a single machine or its software. */
+export function ownOutages(counted: readonly OutageRecord[]): OutageRecord[] {
+  const cutOff = new Set(
+    eventsOf(counted)
+      .filter((event) => machinesOf(event).length >= cutOffMachines)
+      .flat(),
+  );
+  // Crash evidence shows that the network was not the cause.
+  return counted.filter((one) => one.evidence !== undefined || !(one.inStorm || cutOff.has(one)));
+}
 
 /** Each release of a Deployment and each run of a CronJob has a new owner, with a generated suffix. */
 export const stableWorkload = (name: string): string =>
@@ -54,7 +57,7 @@ const traits: Readonly<Record<"workload" | "version" | "signature", (outage: Out
   signature: ({ evidence }) => (evidence?.signature ? [evidence.signature] : []),
 };
 
-/** The traits of one kind that outages of several machines have in common. */
+/** The traits of one kind that outages of several machines have in common. One shared outage is no pattern. */
 export function sharedTraits(kind: keyof typeof traits, counted: readonly OutageRecord[]): Pattern[] {
   const pairs = counted
     .filter(({ cause }) => !hardwareFaults.includes(cause))
@@ -62,7 +65,7 @@ export function sharedTraits(kind: keyof typeof traits, counted: readonly Outage
   return [...Map.groupBy(pairs, ({ subject }) => subject)].flatMap(([subject, group]) => {
     const outages = group.map(({ outage }) => outage);
     const machines = machinesOf(outages);
-    return machines.length > 1 ? [{ kind, subject, machines, outages }] : [];
+    return machines.length > 1 && eventsOf(outages).length > 1 ? [{ kind, subject, machines, outages }] : [];
   });
 }
 
@@ -76,9 +79,10 @@ export function findPatterns(
   logs: ReadonlyMap<string, MachineLog>,
   pods: ReadonlyMap<string, number>,
 ): Pattern[] {
-  const byMachine = Map.groupBy(counted, ({ machine }) => machine);
+  const own = ownOutages(counted);
+  const byMachine = Map.groupBy(own, ({ machine }) => machine);
   // A machine that also failed before its upgrade says nothing about the new version.
-  const sinceUpgrade = counted.filter(({ machine, newVersions, versions }) =>
+  const sinceUpgrade = own.filter(({ machine, newVersions, versions }) =>
     newVersions?.every((part) => byMachine.get(machine)?.[0]?.versions[part] === versions[part]),
   );
   const versions = sharedTraits("version", sinceUpgrade);
@@ -86,9 +90,13 @@ export function findPatterns(
   for (const log of versions.length > 0 ? logs.values() : [])
     for (const name of [log.versions.os, versionName("kubelet", log.versions.kubelet)]) running.set(name, (running.get(name) ?? 0) + 1);
   const candidates = [
-    ...sharedTraits("workload", counted).filter(({ machines, subject }) => machines.length >= minShare.workload * (pods.get(subject) ?? 0)),
+    ...sharedTraits("workload", own).filter(({ machines, subject }) => machines.length >= minShare.workload * (pods.get(subject) ?? 0)),
     ...versions.filter(({ machines, subject }) => machines.length >= minShare.version * (running.get(subject) ?? 0)),
-    ...sharedTraits("signature", counted),
+    ...sharedTraits("signature", own),
+    ...failingTogether(counted).map((outages): Pattern => {
+      const machines = machinesOf(outages).sort();
+      return { kind: "group", subject: machines[0] ?? "", machines, outages };
+    }),
   ].sort((a, b) => b.machines.length - a.machines.length);
 
   const explained = new Set<OutageRecord>();

@@ -3,7 +3,6 @@ import type { OutageEnder } from "#adapters/operator/port.ts";
 import {
   type ActVerb,
   builtinTypeOf,
-  cutsPower,
   type Entry,
   isDecidedByPerson,
   isRecovery,
@@ -22,8 +21,8 @@ export interface JournaledRun extends Pick<RunSummary, "event" | "function" | "r
   readonly entries: readonly Entry[];
 }
 
-/** An outage starts at a lease renewal, which can be this long before the act that caused it. */
-const renewalMs = 15_000;
+/** A run that failed this shortly before the end of an outage may still have ended it. */
+const justBeforeMs = 15_000;
 const maxWaits = 20;
 const open = Number.POSITIVE_INFINITY;
 
@@ -34,12 +33,9 @@ const requesterOf = ({ entries: [first] }: JournaledRun): string | undefined =>
 /** Whether the run has stopped, started or reinstalled the machine in this span. */
 export const hasDisrupted = ({ entries }: JournaledRun, span: Span): boolean => lastDisruption(within(entries, span)) !== undefined;
 
-/** The cause of an outage, if a run took the machine down after its previous outage. A recovery only follows an outage. */
-export function causeInRuns(
-  runs: readonly JournaledRun[],
-  [lastEnd, start]: Span,
-): Pick<OutageRecord, "cause" | "causedBy" | "planned"> | undefined {
-  const run = runs.findLast((one) => !isRecovery(builtinTypeOf(one.event)) && hasDisrupted(one, [lastEnd, start + renewalMs]));
+/** The cause of an outage, if a run took the machine down in this span. A recovery only follows an outage. */
+export function causeInRuns(runs: readonly JournaledRun[], span: Span): Pick<OutageRecord, "cause" | "causedBy" | "planned"> | undefined {
+  const run = runs.findLast((one) => !isRecovery(builtinTypeOf(one.event)) && hasDisrupted(one, span));
   if (!run) return undefined;
   const planned = !isRepair(builtinTypeOf(run.event));
   return { planned, cause: planned ? "run" : "repair", causedBy: { run: run.run, function: run.function } };
@@ -49,9 +45,21 @@ export function causeInRuns(
 export const hasFailed = ({ entries }: JournaledRun, until: number): boolean =>
   entries.some((entry) => entry.is === "finished" && entry.status === "failed" && entry.at < until);
 
-/** Whether the run is a recovery that has cut the power in this span. */
-export const hasFenced = ({ entries, event }: JournaledRun, span: Span): boolean =>
-  isRecovery(builtinTypeOf(event)) && lastAct(within(entries, span), cutsPower) !== undefined;
+/** While one of these guards holds a run back, Lightsout assumes that someone is working on the machine. */
+const excusing = ["hold", "maintenance"];
+
+/** Whether the run has stopped waiting for the machine: it acts, asks, is blocked, or has failed. */
+const isPastWaiting = (entry: Entry): boolean =>
+  ["intent", "asked", "parked"].includes(entry.is) ||
+  (entry.is === "waiting" && entry.guard !== undefined && !excusing.includes(entry.guard)) ||
+  (entry.is === "finished" && entry.status === "failed");
+
+/** When a recovery or a repair first treated the machine as failed in this span. */
+export function treatedAsFailedAt(runs: readonly JournaledRun[], span: Span): number | undefined {
+  const helping = runs.filter(({ event }) => isRecovery(builtinTypeOf(event)) || isRepair(builtinTypeOf(event)));
+  const times = helping.flatMap(({ entries }) => within(entries, span).find(isPastWaiting)?.at ?? []);
+  return times.length > 0 ? Math.min(...times) : undefined;
+}
 
 /** Whether a run has fenced the machine or powered it on, without having to power it off first. */
 export function wasFoundOff(runs: readonly JournaledRun[], span: Span): boolean {
@@ -76,7 +84,7 @@ export function enderOf(runs: readonly JournaledRun[], { causedBy, start }: Outa
     lastAct(within(entries, [start, end]), (verb) => verb !== "cordon") !== undefined;
   const isRequested = (one: JournaledRun): boolean => requesterOf(one) !== undefined && one.entries.some(({ is }) => is === "inherited");
   const last = runs.findLast((one) => hasActed(one) || isRequested(one) || one.run === causedBy?.run);
-  if (!last || last.entries.some((entry) => entry.is === "finished" && entry.status !== "ok" && entry.at < end - renewalMs))
+  if (!last || last.entries.some((entry) => entry.is === "finished" && entry.status !== "ok" && entry.at < end - justBeforeMs))
     return { kind: "itself" };
   const decisions = last.entries.filter((entry) => entry.is === "decided" || entry.is === "word");
   const name = decisions.findLast(isDecidedByPerson)?.who ?? requesterOf(last);

@@ -1,5 +1,6 @@
 import type { TimelineSegment } from "#adapters/operator/port.ts";
 import { loggedSpan, type MachineHistory, type Period } from "./availability.ts";
+import { partsOf } from "./durations.ts";
 import type { Span } from "./outage.ts";
 import { clip, lengthOf } from "./spans.ts";
 
@@ -11,8 +12,8 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
   const { span } = period;
   const [first, last] = loggedSpan(history, period);
   const off = (state: string): Span[] => history.offPeriods.filter(([, , kind]) => kind === state).map(([from, to]) => [from, to]);
-  const down = (isPlanned: boolean): Span[] =>
-    history.outages.filter(({ planned }) => planned === isPlanned).map(({ end = span[1], start }) => [start, end]);
+  const parts = history.outages.map(partsOf);
+  const down = (kind: "planned" | "unplanned"): Span[] => parts.map((part) => clip(part[kind], span)).filter(lengthOf);
   const unknown: Span[] = [[span[0], first], ...gaps, [last, span[1]]];
 
   function segments(state: TimelineSegment["state"], spans: readonly Span[]): TimelineSegment[] {
@@ -29,7 +30,7 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
     ...segments("asleep", off("asleep")),
     ...segments("off", off("off")),
     ...segments("unknown", unknown.filter(lengthOf)),
-    ...segments("planned", down(true)),
-    ...segments("unplanned", down(false)),
+    ...segments("planned", down("planned")),
+    ...segments("unplanned", down("unplanned")),
   ];
 }

@@ -50,7 +50,7 @@ test("the wait for an approval is in the report, the API and the histograms", as
     outages: [{ endedBy: { kind: "person", name: "bob", run }, versions: { os: "Talos (v1.13.9)" } }],
   });
   expect((await type(rig, "report --since 30d")).out).toMatch(
-    /% \(Lightsout did not observe 29d 23h[^)]* of this period\).*Waiting for an operator: 10m.*bob +stopped responding/,
+    /^Availability from 2026-01-01 00:00:00 .*% Outages.*Waiting for an operator: 10m.*bob +stopped responding/,
   );
   expect(JSON.parse((await type(rig, "report --json")).out).outages).toEqual(body.outages);
   const metrics = await text(exposition(await operatorOf(rig).figures(), { site: "test", version: "0" }));
@@ -154,6 +154,36 @@ test("a planned restart from which the machine does not return becomes unplanned
   expect(await rig.ended(await rig.say("power-cycle", { machine: "w-01" }))).toBe("failed");
   await pass(5);
   expect((await reportOf(rig)).outages).toMatchObject([{ planned: false, cause: "failed-run", end: undefined }]);
+});
+
+test.each([
+  ["an announced shutdown", "announced", 3, (box) => Object.assign(box.host, { sick: "node is shutting down" })],
+  ["a reboot in maintenance", "failed-run", 18, (box) => Object.assign(box.node, { unschedulable: true })],
+])("%s is unplanned from the moment at which its recovery needs an operator", async (_, cause, mostPlanned, announce) => {
+  const { box, pass, rig } = await startSite();
+  announce(box);
+  await pass(0.5);
+  if (cause === "announced") box.press("off");
+  else box.hang();
+  await pass(60);
+  const { outages, timeline, total } = await readReport(rig, { since: 0, machine: box.name });
+  expect(outages).toMatchObject([{ planned: false, cause }]);
+  expect(total.plannedMs).toBeGreaterThan(0);
+  expect(total.plannedMs).toBeLessThan(mostPlanned * minutes);
+  expect((total.plannedMs + total.unplannedMs) / minutes).toBeCloseTo(60, -0.5);
+  expect(total.waitingMs).toBeGreaterThan(40 * minutes);
+  expect(timeline[0]?.segments.map(({ state }) => state).slice(-2)).toEqual(["planned", "unplanned"]);
+});
+
+test("the outage of a held machine stays planned, and a new site's report starts at its first observation", async () => {
+  const { box, pass, rig } = await startSite({ trust: "ask" });
+  box.node.hold = { reason: "new fans" };
+  await pass(1);
+  box.press("off");
+  await pass(40);
+  const { since, total, unobserved } = await reportOf(rig);
+  expect([total.unplannedMs, total.plannedOutages, unobserved]).toEqual([0, 1, []]);
+  expect(rig.clock.now() - Date.parse(since)).toBeLessThan(60 * minutes);
 });
 
 test("sleep is no outage and saves what capacity reports, but a failed wake is an outage", async () => {

@@ -22,7 +22,10 @@ test.each([
   ["planned outages", onTwo({ planned: true }), []],
   ["storms", onTwo({ inStorm: true }), []],
   ["power failures", onTwo({ cause: "power-failure" }), []],
-  ["machines that fail at the same moment", ["a", "b", "c"].flatMap((name) => on(name, [1, 2, 3])), []],
+  ["machines that fail at the same moment, once", ["a", "b", "c"].flatMap((name) => on(name, [1])), []],
+  ["one shared outage after an upgrade", ["a", "b"].flatMap((name) => on(name, [1], upgraded)), []],
+  ["one shared outage of a workload", ["a", "b"].flatMap((name) => on(name, [1], { suspects: ["ml/Job/x"], evidence })), []],
+  ["a workload that crashes two machines twice", ["a", "b"].flatMap((name) => on(name, [1, 2], { suspects: ["ml/Job/x"] })), ["ml/Job/x"]],
   ["a shared signature", onTwo({ evidence }), ["nv_secret"]],
   ["a shared signature in a storm", onTwo({ evidence, inStorm: true }), ["nv_secret"]],
   ["a shared GPU workload", onTwo({ suspects: ["ml/ReplicaSet/llm-7d9c5b6f4x"], evidence }), ["ml/Deployment/llm"]],
@@ -35,6 +38,16 @@ test.each([
   const patterns = patternsOf(outages);
   expect(patterns.map(({ subject }) => subject)).toEqual(subjects);
   expect(JSON.stringify(problemsOfPatterns(patterns, now))).not.toContain("nv_secret");
+});
+
+test.each([
+  ["three machines", { a: [1, 2, 3], b: [1, 2, 3], c: [1, 2, 3] }, {}, "a, b, c went down together 3 times"],
+  ["two machines", { a: [1, 2, 3], b: [1, 2, 3] }, {}, "a, b went down together 3 times"],
+  ["mass failures", { a: [1, 2], b: [1, 2], c: [1, 2] }, { inStorm: true }, "a, b, c went down together 2 times"],
+  ["a bystander", { a: [1, 2], b: [1, 2], c: [2] }, {}, "a, b went down together 2 times"],
+])("machines that keep failing together are one problem: %s", (_, days, more, what) => {
+  const patterns = patternsOf(Object.entries(days).flatMap(([name, daysAgo]) => on(name, daysAgo, more)));
+  expect(problemsOfPatterns(patterns, now)).toMatchObject([{ kind: "shared-outages", what: `${what} in 30 days` }]);
 });
 
 test("a shared cause leaves the attention list after a week without an outage", () => {
