@@ -104,11 +104,11 @@ export interface Pod {
   readonly workload: string;
   readonly shape: Shape;
   readonly labels?: Readonly<Record<string, string>>;
+  /** How long it must wait before it wakes a machine, if `cluster-autoscaler.kubernetes.io/pod-scale-up-delay` says so. */
+  readonly delayMs?: number;
 }
 
 export interface PendingPod extends Pod {
-  /** How long it must wait before it wakes a machine, if `cluster-autoscaler.kubernetes.io/pod-scale-up-delay` says so. */
-  readonly delayMs?: number;
   /** Its scheduler may hold it back until the other pods of its workload have room too. */
   readonly gang?: true;
   /** What else decides where it runs, and is missing in its shape. Each is a phrase, such as "the constraints of its ResourceClaim". */
@@ -118,6 +118,8 @@ export interface PendingPod extends Pod {
 export interface BoundPod extends Pod {
   /** Why it may not be evicted to let its machine sleep. */
   readonly unmovable?: string;
+  /** Fencing its Node creates no new pod: it has no controller, tolerates the taint, or was replaced already. */
+  readonly noSuccessor?: true;
 }
 
 /** What a pod demands of a Node. */

@@ -121,13 +121,13 @@ export function createSiteWorker(
     repairs: createRepairs(store),
     policy: policyOf(config),
   };
+  const storm = stormLimits(config);
   const ports: Ports = {
     ...others,
     diagnoses: createDiagnoses({ runtime, ports: others }),
-    capacity: createCapacity({ runtime, ports: others, stopFile: stopped }, { needsDrills: drills }),
+    capacity: createCapacity({ runtime, ports: others, stopFile: stopped, storm }, { needsDrills: drills }),
   };
 
-  const storm = stormLimits(config);
   const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });
   const worker = createWorkerOn(base, {
     ports: { ...ports, ...oldPortsOf(ports, clock) },

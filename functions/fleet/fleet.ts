@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Load, NodeLoad } from "#adapters/scheduling/port.ts";
+import type { Load, NodeLoad, PendingPod } from "#adapters/scheduling/port.ts";
 import {
   bmcFailureText,
   builtinTypeOf,
@@ -45,13 +45,19 @@ export interface Member {
   readonly observed: boolean;
   /** Set while so many wakes of its pool have failed that no more are planned. */
   readonly poolStopped?: string;
+  /** It is lost or being recovered. It may never return, so it is no capacity. */
+  readonly isLost?: true;
 }
+
+/** A pod that is still bound to a lost Node, and will be pending when that is fenced. */
+export type DisplacedPod = PendingPod & { readonly lostNode: string };
 
 /** A snapshot of everything that scaling decisions depend on. */
 export interface Fleet {
   readonly now: number;
   /** `undefined` while the cluster cannot be read. Then nothing is planned. */
   readonly load: Load | undefined;
+  readonly displaced: readonly DisplacedPod[];
   readonly members: ReadonlyMap<string, Member>;
   readonly pools: ReadonlyMap<string, Pool>;
   readonly demands: ReadonlyMap<string, Demand>;
@@ -74,7 +80,11 @@ export const waitsForPerson = (run: RunSummary | undefined): boolean => run?.sta
 export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?.ready === true && !node.cordoned;
 
 /** Whether the machine counts for its pool's minimum: it serves, or will soon. */
-export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
+export const isAwake = ({ isLost, state }: Member): boolean =>
+  state === "serving" || state === "waking" || (state === "returning" && !isLost);
+
+/** The pods that need a Node now or soon. */
+export const podsToPlace = ({ displaced }: Fleet, load: Load | undefined): PendingPod[] => [...(load?.pending ?? []), ...displaced];
 
 /** Whether a sleeper was seen to go on after it had been seen off. */
 export const isSwitchedOn = ({ learned: { sleep }, power }: Member): boolean =>

@@ -8,9 +8,11 @@ import {
   builtinTypeOf,
   createPause,
   createRuns,
+  createStorms,
   encodeToken,
   gpusRecord,
   holdsCovering,
+  type Incident,
   isAsleep,
   type LedgerEntry,
   listed,
@@ -28,7 +30,9 @@ import { setAside } from "../gpus/rules/gpu-repair.ts";
 import { readPatterns } from "../outages/records.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
+import type { StormLimits } from "../rules/storms.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
+import { displacedFrom, findLost, type Losses } from "./losses.ts";
 import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
 import { onBattery, type Supply } from "./supplies.ts";
@@ -41,7 +45,9 @@ export interface ScalingSources {
     readonly policy: Policy;
     readonly scheduling: Scheduling;
     readonly supplies: readonly Supply[];
+    readonly history?: { readonly evidence?: Pick<Losses, "late"> | undefined };
   };
+  readonly storm?: StormLimits;
   readonly stopFile: () => string | undefined;
 }
 
@@ -65,7 +71,22 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
     if (members.size % 256 === 255) await pause();
     members.set(machine.name, memberOf(machine, policy.scale.get(machine.pool), site));
   }
-  return { now, load, members, pools: poolsOf(members, policy, site), demands, wakes, open };
+  const losses = await readLosses(sources, site);
+  const lost = findLost([...members.values()], losses);
+  for (const member of lost) Object.assign(member, { isLost: true });
+  return { now, load, displaced: displacedFrom(lost, load, losses), members, pools: poolsOf(members, policy, site), demands, wakes, open };
+}
+
+async function readLosses({ ports, runtime: { picture }, storm }: ScalingSources, { holds, now, settings }: Site): Promise<Losses> {
+  const incidents = await picture.records<Incident>("incidents");
+  return {
+    incidentOf: (machine) => incidents.get(encodeToken(machine))?.value,
+    isHeld: (machine) =>
+      holdsCovering(holds, machine).length > 0 || annotationText(settingsOf(machine, settings).nodeHold, now) !== undefined,
+    storms: await createStorms(await picture.read()).all(),
+    limits: storm,
+    late: ports.history?.evidence?.late,
+  };
 }
 
 /** Returns a function that tells the state of a machine that a run switches or whose wake is planned, and `undefined` of any other. */

@@ -1,7 +1,7 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
 import { type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
 import type { Ports } from "../define.ts";
-import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../fleet/fleet.ts";
+import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, whyNotWoken } from "../fleet/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
 import { upsSeen } from "../fleet/supplies.ts";
 import { peakWatts } from "../rules/watts.ts";
@@ -122,7 +122,7 @@ function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) =>
 function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[] {
   const { demands, load, members, pools, wakes } = fleet;
   const held = heldCauses(fleet);
-  const pending = Map.groupBy(load?.pending ?? [], ({ workload }) => workload);
+  const pending = Map.groupBy(podsToPlace(fleet, load), ({ workload }) => workload);
   const waking = Map.groupBy(
     Object.entries(wakes).flatMap(([machine, { causes, servesSince }]) => (servesSince ? [] : causes.map((cause) => ({ cause, machine })))),
     ({ cause }) => cause,
@@ -168,7 +168,7 @@ export async function explainPod(name: string, ports: Pick<Ports, "capacity" | "
   const fleet = await ports.capacity.fleet();
   const { load } = fleet;
   if (!load) return says("unwatched", unread);
-  const pod = load.pending.find((one) => one.name === name) ?? (await ports.scheduling.pod(name, AbortSignal.timeout(20_000)));
+  const pod = podsToPlace(fleet, load).find((one) => one.name === name) ?? (await ports.scheduling.pod(name, AbortSignal.timeout(20_000)));
   if (pod === undefined) throw new LightsoutError("LO_UNKNOWN_POD", `the cluster has no pod ${name}`, { hint: "kubectl get pods -A" });
   return typeof pod === "string"
     ? says("not-pending", `This pod does not wake a machine: ${pod}`)

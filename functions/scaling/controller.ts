@@ -28,7 +28,7 @@ const busyMs = 10_000;
 const gatherMs = 100;
 /** The same event is not published again for this long, so that its run has time to begin. */
 const againMs = 20_000;
-const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
+const watched: readonly Bucket[] = ["capacity", "incidents", "ledger", "runs", "settings"];
 
 /**
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
@@ -88,7 +88,7 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
     tellPods(fleet, plan);
     const settlesInMs = await keepDemands(fleet, load, plan);
 
-    const verdicts = judgeIdle(fleet, load);
+    const verdicts = judgeIdle(fleet, load, plan);
     const idle = [...verdicts].flatMap(([machine, verdict]) => ("inMs" in verdict ? { machine, ...verdict } : []));
     const due = idle.filter(({ inMs, machine }) => inMs === 0 && !fleet.members.get(machine)?.observed);
     for (const { drain, machine, why } of due.slice(0, sleepsLeft(fleet))) await publish.sleep(machine, why, drain);

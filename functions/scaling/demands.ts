@@ -1,6 +1,6 @@
 import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Ages, type Clock, createAges, forEachConcurrently, isSameJson } from "#events";
-import { type Fleet, isAwake, waitsForPerson } from "../fleet/fleet.ts";
+import { type Fleet, isAwake, podsToPlace, waitsForPerson } from "../fleet/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "../fleet/records.ts";
 import { afterPeriod } from "./timed-wakes.ts";
 import { createJudge, type Judge, withTried } from "./tried.ts";
@@ -23,6 +23,7 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
 
   return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
     const { demands, now } = fleet;
+    // Without displaced pods: the scheduler has not seen them, so they say nothing about its refusals.
     const pending = Map.groupBy(load.pending, ({ workload }) => workload);
     const settlesIn = settlingTimes(fleet, load, waiting);
     // While the number of its pending pods changes, the scheduler is still working on a workload.
@@ -60,7 +61,8 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
 }
 
 /** Every present cause, and in how many milliseconds it has lasted long enough to wake a machine. */
-function settlingTimes({ members, now, pools }: Fleet, load: Load, waiting: Ages<string>): ReadonlyMap<string, number> {
+function settlingTimes(fleet: Fleet, load: Load, waiting: Ages<string>): ReadonlyMap<string, number> {
+  const { members, now, pools } = fleet;
   const short = [...pools.values()].filter(
     ({ members, scale }) => scale.by === "lightsout" && members.filter(isAwake).length < scale.minAt(now),
   );
@@ -68,7 +70,7 @@ function settlingTimes({ members, now, pools }: Fleet, load: Load, waiting: Ages
     ...short.map(({ name }) => minimumCause(name)),
     ...(members.values().some((one) => airingAt(one) <= now) ? [airingCause] : []),
   ];
-  const causes = [...load.pending, ...others.map((cause) => ({ name: cause, workload: cause, delayMs: 0 }))];
+  const causes = [...podsToPlace(fleet, load), ...others.map((cause) => ({ name: cause, workload: cause, delayMs: 0 }))];
   const age = waiting(causes.map(({ name }) => name));
   const settlesIn = new Map<string, number>();
   for (const { delayMs = 0, name, workload } of causes) {

@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
 import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
 import { whyLapsed } from "../rules/drill.ts";
-import { cheapestFirst, placeOnServing } from "./up.ts";
+import { cheapestFirst, type Plan, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */
 export type IdleVerdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
@@ -37,19 +37,20 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
   const readStorage = createStorageReader(ports, clock);
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 
-  return (fleet: Fleet, load: Load): ReadonlyMap<string, IdleVerdict> => {
+  return (fleet: Fleet, load: Load, plan: Plan): ReadonlyMap<string, IdleVerdict> => {
     const storage = readStorage();
     const verdicts = new Map<string, IdleVerdict>();
     const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
     const requested = requestedByName(fleet);
+    const awaited = awaitedPods(fleet, plan);
     for (const member of serving) {
-      const stays = whyItStays(member, fleet.now, storage, drills) ?? requested.get(member.name);
+      const stays = whyItStays(member, fleet.now, storage, drills) ?? requested.get(member.name) ?? awaited.get(member.machine.node);
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));
     if (clock.mono() - drainable.at >= chooseEveryMs)
       drainable = { at: clock.mono(), names: chooseDrainable(free, fleet, load, drainable.names, ports.scheduling) };
-    const isUnneeded = (member: Member) => isEmpty(member) || drainable.names.has(member.name);
+    const isUnneeded = (member: Member) => !awaited.has(member.machine.node) && (isEmpty(member) || drainable.names.has(member.name));
     const age = unneeded(serving.filter(isUnneeded).map(({ name }) => name));
     const inMs = (member: Member) => Math.max(0, idleMs(member) - age(member.name));
     for (const member of free.filter((one) => !isUnneeded(one))) verdicts.set(member.name, { stays: whatItRuns(member) });
@@ -94,6 +95,16 @@ function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>();
   for (const { cause, machine, until } of openRequests(demands, now, wantedSoonMs)) {
     if (machine) reasons.set(machine, `${cause} needs it, until ${new Date(until).toISOString()}`);
+  }
+  return reasons;
+}
+
+/** The Nodes that have the room for displaced pods, each with the reason to stay awake. */
+function awaitedPods({ displaced }: Fleet, { afterOthers, onServing }: Plan): ReadonlyMap<string, string> {
+  const reasons = new Map<string, string>();
+  for (const { lostNode, name } of displaced) {
+    const node = onServing.get(name) ?? afterOthers.get(name);
+    if (node !== undefined) reasons.set(node, `it has the room for ${name}, whose Node ${lostNode} is not responding`);
   }
   return reasons;
 }

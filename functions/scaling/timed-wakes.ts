@@ -55,7 +55,7 @@ export function findMissedWakes({ demands, members, now }: Fleet): Problem[] {
   const due = new Map(timedWakes(demands, now).flatMap(({ at, from, machine }) => (from <= now ? [[machine, at]] : [])));
   const missed = [...due].flatMap(([machine, at]) => {
     const member = members.get(machine);
-    if (!member || isAwake(member) || member.entry.quarantine || waitsForPerson(member.run)) return [];
+    if (!member || isAwake(member) || member.isLost || member.entry.quarantine || waitsForPerson(member.run)) return [];
     return { machine, at, why: whyNotWoken(member, now) };
   });
   return groupByPlace("timed-wake", "rack", missed, (name) => members.get(name)?.machine).map(

@@ -1,7 +1,17 @@
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
-import { type Fleet, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
+import {
+  type Fleet,
+  isAwake,
+  isSwitchedOn,
+  type Member,
+  neverSleeps,
+  podsToPlace,
+  takesPods,
+  waitsForPerson,
+  whyNotWoken,
+} from "../fleet/fleet.ts";
 import type { ScalingSources } from "../fleet/read-fleet.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "../fleet/records.ts";
 import { createWattsBudget, peakWatts } from "../rules/watts.ts";
@@ -98,7 +108,7 @@ function chooseUnableToSleep({ members, wake }: Choice, { now }: Fleet): void {
   }
 }
 
-/** Places pending pods on machines that serve, then on those that are coming, then on sleepers. */
+/** Places pending and displaced pods on machines that serve, then on those that are coming, then on sleepers. */
 function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice, fleet: Fleet, load: Load, selects: Placing["selects"]) {
   const isOurs = (member: Member) => member.scale?.by === "lightsout" && isFree(member);
   const isComing = (member: Member) =>
@@ -107,9 +117,9 @@ function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice,
       : isAwake(member) || chosen.has(member.name) || (member.state === "leaving" && isOurs(member));
   const coming = members.filter(isComing).flatMap((member) => asPromised(member) ?? asHost(member));
   const sleepers = members.filter((member) => member.state === "asleep" && isOurs(member)).flatMap(asSleeper);
-  const waiting = load.pending.filter(({ workload }) => counts(workload));
+  const waiting = podsToPlace(fleet, load).filter(({ workload }) => counts(workload));
   const serving = waiting.length === 0 ? [] : servingIn(load, new Set(coming.map(({ template }) => template.node)));
-  const around = { serving, coming, sleepers, nodes: load.nodes, selects };
+  const around = { serving, coming, sleepers, nodes: withoutDisplaced(load, fleet), selects };
   const placing = { ...around, pods: withoutRefused(withoutTried(waiting, fleet), fleet, around), admit };
   const all = place(placing);
   const nodes = new Map(serving.map(({ machine, template }) => [machine, template.node]));
@@ -121,6 +131,18 @@ function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice,
     wake(fleet.members.get(machine), [...new Set(placed.map(({ workload }) => workload))], "it has not fallen asleep yet");
   }
   return { onServing, afterOthers, placing, placement: { ...all, on } };
+}
+
+/** A displaced pod must not keep its own successor away, as an anti-affinity within a zone would. */
+function withoutDisplaced({ nodes }: Load, { displaced }: Fleet): Load["nodes"] {
+  if (displaced.length === 0) return nodes;
+  const names = new Set(displaced.map(({ name }) => name));
+  const emptied = new Map(nodes);
+  for (const name of new Set(displaced.map(({ lostNode }) => lostNode))) {
+    const node = nodes.get(name);
+    if (node) emptied.set(name, { ...node, pods: node.pods.filter((pod) => !names.has(pod.name)) });
+  }
+  return emptied;
 }
 
 /** If the scheduler does not use the room that serving Nodes have for a workload, one of its pods is kept from them. */
@@ -166,8 +188,9 @@ function withinOneRecord(chosen: readonly Wake[], { wakes }: Fleet): Wake[] {
   });
 }
 
-/** Whether the limits of watts count the machine. */
-export const countsAsOn = (member: Member): boolean => isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member));
+/** Whether the limits of watts count the machine. A recovery keeps its machine's share while the power is cut. */
+export const countsAsOn = (member: Member): boolean =>
+  isAwake(member) || member.state === "returning" || (member.power?.state !== "off" && !isKnownOff(member));
 
 /** Returns a function that counts a machine as on, or says which limit of watts that would break. */
 export const wattsBudgetOf = (members: readonly Member[], policy: Planning["policy"]) =>

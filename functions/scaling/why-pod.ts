@@ -1,7 +1,7 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { humanDuration, listed, type RunSummary, shellWord } from "#events";
-import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
+import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { arrivalText, readyAt } from "./arrival.ts";
 import { whyNot } from "./rules/fit.ts";
 import { whyNotBeside } from "./rules/neighbours.ts";
@@ -29,21 +29,27 @@ export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): W
   // The command at the end of an answer stays there.
   const next =
     said.reason === "stopped" ? `. Next: lightsout ${stopped ? `scale retry ${shellWord(pod.workload, "last")}` : "questions"}` : "";
-  return { ...said, answer: [said.answer, ...notes].join(". ") + next };
+  const lostNode = lostNodeOf(pod, fleet);
+  const bound =
+    lostNode === undefined ? [] : [`The pod is bound to ${lostNode}, which is not responding, so Lightsout plans for its replacement`];
+  return { ...said, answer: [...bound, said.answer, ...notes].join(". ") + next };
 }
+
+const lostNodeOf = (pod: PendingPod, { displaced }: Fleet): string | undefined => displaced.find(({ name }) => name === pod.name)?.lostNode;
 
 function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod {
   const { delayMs, name, workload } = pod;
   const says = (reason: WhyPod["reason"], answer: string, more?: Partial<WhyPod>) => ({ pod: name, reason, answer, others: [], ...more });
   const demand = fleet.demands.get(workload);
-  if (!demand || demand.dormant || !load.pending.some((one) => one.name === name)) {
+  if (!demand || demand.dormant || !podsToPlace(fleet, load).some((one) => one.name === name)) {
     const wait = delayMs ? `its pod-scale-up-delay annotation is ${humanDuration(delayMs)}` : "more pods of its workload may follow";
     return says("settling", `The pod has not been pending long enough to wake a machine: ${wait}`);
   }
   const held = heldCauses(fleet).get(workload);
   if (held !== undefined) return says("stopped", `No more machines will be woken for ${workload}: ${held}`);
   const node = plan.onServing.get(name) ?? plan.afterOthers.get(name);
-  const awaited = plan.afterOthers.has(name) ? "the pods that its affinity or its topology spread depends on" : "the scheduler";
+  const next = lostNodeOf(pod, fleet) === undefined ? "the scheduler" : "the recovery of its Node";
+  const awaited = plan.afterOthers.has(name) ? "the pods that its affinity or its topology spread depends on" : next;
   const hasRoom = (where: string) => `${where} is awake and has room, so the pod is waiting for ${awaited}`;
   if (node !== undefined) {
     return says("has-room", hasRoom(node), { machine: fleet.members.values().find(({ machine }) => machine.node === node)?.name });
@@ -117,7 +123,8 @@ function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placin
     }
     const forOthers = "fits, but it is being woken for other pods";
     if (isAwake(member)) return { is: "full", why: forOthers };
-    const block = state === "away" ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
+    const block =
+      state === "away" || member.isLost ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
     return block === undefined
       ? { is: "full", why: forOthers, ...sleepers.get(name) }
       : { is: "blocked", why: `fits, but cannot be woken: ${block}` };

@@ -34,7 +34,12 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
   };
   const boundOf = (pod: FakePod): BoundPod => {
     const why = scheduler.specOf(pod)?.unmovable ?? (pod.irreplaceable && `irreplaceable: ${pod.irreplaceable}`);
-    return why ? { ...podOf(pod), unmovable: why === true ? "it is not safe to evict" : why } : podOf(pod);
+    const stays = pod.toleratesOutOfService || pod.irreplaceable === "unmanaged" || pod.irreplaceable === "local-volume";
+    return {
+      ...podOf(pod),
+      ...(why && { unmovable: why === true ? "it is not safe to evict" : why }),
+      ...(stays && { noSuccessor: true }),
+    };
   };
   const loadOf = (machine: FakeMachine): NodeLoad => {
     const { node, facts } = machine;

@@ -9,6 +9,7 @@ import { report } from "./report.ts";
 import { rollout } from "./rollout.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
+import { spare } from "./spare.ts";
 import { sweep } from "./sweep.ts";
 import { wake } from "./wake.ts";
 import { workers } from "./workers.ts";
@@ -26,6 +27,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   rollout,
   runs,
   "slow-readers": slowReaders,
+  spare,
   sweep,
   wake,
   workers,

@@ -95,7 +95,7 @@ export function assemble(options: {
     gpuRepairs: createGpuRepairs(store),
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };
-  const sources = { runtime: base.runtime, ports: others, stopFile };
+  const sources = { runtime: base.runtime, ports: others, stopFile, storm };
   const ports: Ports = {
     ...others,
     diagnoses: createDiagnoses(sources),

@@ -27,6 +27,11 @@ export const mendedInPool: readonly Kept[] = [
     happening(420, "presses its button", "gpu-1"),
     happening(430, "hangs", "gpu-1"),
   ]),
+  kept("a sleeping spare waits for a failed machine that never boots again", "no pod waits for a sleeper without a true reason", [
+    happening(1000, "a workload comes", "gpu-1", 2400),
+    happening(1300, "does not boot", "gpu-1", 1500),
+    happening(1310, "hangs", "gpu-1"),
+  ]),
   kept("a waking machine counts as full, because its restored Node has a pod and offers nothing yet", tooMany, [
     happening(1100, "a service runs everywhere", "gpu-1", 900),
     happening(1200, "a workload comes", "gpu-1", 900, 3),

@@ -8,7 +8,7 @@ const plannedMs = 150_000;
 
 /** Records from the outside which machines sleep, which pods wait, and whether the site has mains. It never reads the ledger. */
 export function createObservedPool(
-  observed: () => Pick<Observed, "now" | "sent" | "wanted">,
+  observed: () => Pick<Observed, "now" | "runs" | "sent" | "wanted">,
   world: () => FakeWorld,
   ups: FakeUps | undefined,
 ) {
@@ -21,11 +21,19 @@ export function createObservedPool(
   let counts: { readonly at: number; readonly name: string; readonly pending: number }[] = [];
   let battery: { readonly from: number; readonly to?: number } | undefined;
 
-  /** Notes which pods are pending. */
+  /** Whether a machine's pods may need another: its Node is Unknown, or its recovery has not ended. */
+  const isLost = (machine: string): boolean => {
+    const box = world().machine(machine);
+    if (!box.reports() && now() - box.lastUp() >= 30_000) return true;
+    return observed()
+      .runs.values()
+      .some((run) => run.machine === machine && run.function === "node-lost" && (run.ended ?? now()) > now() - 20_000);
+  };
+  /** Notes which pods are pending, or bound to a lost machine. */
   const look = () => {
     counts = counts.filter(({ at }) => now() - at < plannedMs);
     for (const [name, { replicas }] of workloads) {
-      const pending = replicas === 0 ? 0 : world().workloads.pending(name).length;
+      const pending = replicas === 0 ? 0 : world().workloads.pending(name).length + world().workloads.running(name).filter(isLost).length;
       if (pending > 0) counts.push({ at: now(), name, pending });
     }
   };
@@ -75,7 +83,7 @@ export function createObservedPool(
     /** Whether no other workload has had pods since then. */
     wasAlone: (name: string, since: number): boolean =>
       workloads.entries().every(([other, { replicas }]) => other === name || (replicas === 0 && (changedAt.get(other) ?? 0) < since)),
-    /** The most pods of each workload that were pending in the last minutes. */
+    /** The most pods of each workload that were pending or on lost machines in the last minutes. */
     pendingLately: (): ReadonlyMap<string, number> =>
       new Map(counts.toSorted((a, b) => a.pending - b.pending).map(({ name, pending }) => [name, pending])),
     setMains(on: boolean): void {

@@ -21,6 +21,15 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
   const hasRun = (name: string, is: (run: SeenRun) => boolean) => observed.runs.values().some((run) => run.machine === name && is(run));
   const isBusy = (name: string) => hasRun(name, ({ ended }) => ended === undefined);
   const hasFailed = (name: string) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok);
+  /** Whether the machine is being recovered, and no other loss could make that part of a mass failure. */
+  const isLostAlone = (name: string) => {
+    const recoveries = [...observed.runs.values()].filter((run) => run.function === "node-lost");
+    const isOver = ({ ended = now(), ok }: SeenRun) => ok && now() - ended > 30 * minuteMs;
+    return (
+      recoveries.some(({ ended, machine }) => machine === name && ended === undefined) &&
+      recoveries.every((run) => run.machine === name || isOver(run))
+    );
+  };
   const awaitsItsTurn = (name: string) =>
     pool.shed.has(name) && pool.batteryMs() === 0 && (observed.frozen ?? observed.stopped) === undefined;
   const wasSilent = (name: string) =>
@@ -74,7 +83,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     const isRefusedOn = (name: string) => neverSchedules === true || refusedOn.includes(name);
     const unless = (isTrue: boolean | undefined) => (isTrue ? undefined : answer);
     const wakes = [...observed.runs.values()].filter(({ planned }) => planned?.includes(workload));
-    if (reason === "waking") return unless(machine !== undefined && (isBusy(machine) || awaitsItsTurn(machine)));
+    if (reason === "waking") return unless(machine !== undefined && !isLostAlone(machine) && (isBusy(machine) || awaitsItsTurn(machine)));
     if (reason === "has-room") return unless(machine !== undefined && isRefusedOn(machine) && takesPods(world.machine(machine)));
     const changed = /(\S+) was woken for it, but has changed/.exec(answer)?.[1];
     if (changed !== undefined) {

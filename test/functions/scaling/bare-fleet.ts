@@ -43,6 +43,7 @@ export function createBareFleet(templates: readonly Template[], scheduling: Pick
     const fleet: Fleet = {
       now,
       load,
+      displaced: [],
       members: new Map(members),
       pools: new Map(),
       demands: new Map(demands),

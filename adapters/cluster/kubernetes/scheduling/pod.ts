@@ -38,7 +38,7 @@ export function podFacts(object: unknown): PodFacts | string {
   const ignored = node ? undefined : whyNotWaiting(object, read);
   if (ignored) return ignored;
   const unmovable = node ? whyUnmovable(object, read) : undefined;
-  const delayMs = node ? undefined : goDuration(annotation(object, "pod-scale-up-delay"));
+  const delayMs = goDuration(annotation(object, "pod-scale-up-delay"));
   // Each pod of a DaemonSet has an affinity to its own Node. Without it they share one shape.
   const shape = daemon ? sharedShape({ ...shapeOf(object), selectors: [] }) : shapeOf(object);
   const { name, namespace } = read;
@@ -46,7 +46,12 @@ export function podFacts(object: unknown): PodFacts | string {
   const pod = { name: `${namespace}/${name}`, workload: `${namespace}/${ownerOf(object, read)}`, shape, labels: labelsOf(object) };
   const isUnseen = field(object, "status", "phase") === "Pending" && items(field(object, "status", "conditions")).length === 0;
   return {
-    pod: { ...pod, ...(unmovable && { unmovable }), ...(delayMs !== undefined && { delayMs }), ...(!node && beyondShape(object)) },
+    pod: {
+      ...pod,
+      ...(unmovable && { unmovable }),
+      ...(delayMs !== undefined && { delayMs }),
+      ...(node ? !daemon && !hasSuccessor(read) && { noSuccessor: true } : beyondShape(object)),
+    },
     ...(node !== "" && isUnseen && !daemon && !read.deleting && { direct: true }),
     node,
     daemon,
@@ -54,8 +59,12 @@ export function podFacts(object: unknown): PodFacts | string {
   };
 }
 
+/** A StatefulSet replaces a pod when it is gone. Other controllers do so as soon as its deletion begins. */
+const hasSuccessor = ({ deleting, owner, toleratesOutOfService }: PodRead): boolean =>
+  owner !== undefined && !toleratesOutOfService && (!deleting || owner.startsWith("StatefulSet/"));
+
 /** A pod that names its Node, as one that waits for it. Of the taints, a kubelet minds only those that evict. */
-export function asWaiting({ node, pod: { unmovable: _, ...pod } }: PodFacts): PendingPod {
+export function asWaiting({ node, pod: { unmovable: _, noSuccessor: __, ...pod } }: PodFacts): PendingPod {
   const { selectors, tolerations } = pod.shape;
   const pinned = { selectors: [[onNode(node)], ...selectors], tolerations: [...tolerations, { key: "", effect: "NoSchedule" }] };
   return { ...pod, shape: sharedShape({ requests: pod.shape.requests, devices: [], ...pinned }) };

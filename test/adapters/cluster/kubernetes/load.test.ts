@@ -42,6 +42,21 @@ function start() {
   return { put, tables, w1: () => load().nodes.get("w1") };
 }
 
+test("a bound pod has no successor if nothing would replace it, or something has already", () => {
+  const { put, w1 } = start();
+  const [bound, deleting] = [{ nodeName: "w1" }, { deletionTimestamp: "2026-01-01T00:00:00Z" }];
+  put(
+    "pods",
+    pod("runs", bound),
+    pod("replaced", bound, deleting),
+    pod("db-0", bound, { ...deleting, ...ownedBy("StatefulSet") }),
+    pod("bare", bound, { ownerReferences: [] }),
+    pod("tolerant", { ...bound, tolerations: [{ operator: "Exists" }] }),
+  );
+  const without = w1()?.pods.filter(({ noSuccessor }) => noSuccessor);
+  expect(without?.map(({ name }) => name).sort()).toEqual(["default/bare", "default/replaced", "default/tolerant"]);
+});
+
 test("only pods that a new Node would help are pending", () => {
   const { pending } = start().put(
     "pods",
