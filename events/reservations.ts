@@ -18,6 +18,8 @@ export interface Reservations {
     isBySite?: boolean,
   ): Promise<boolean>;
   uses(budget: string): Promise<readonly Use[]>;
+  /** Dates a run's use again, if `allow` accepts the other uses, in one compare-and-set. Returns false if `allow` refused. */
+  renew(budget: string, run: string, now: number, allow: (others: readonly Use[]) => boolean): Promise<boolean>;
   /** Removes a run's use, because the run never acted. */
   giveBack(budget: string, run: string): Promise<void>;
 }
@@ -57,6 +59,16 @@ export function createReservations(store: EventStore, keepMs: number): Reservati
         return had || !reserved ? undefined : { uses: [...recent, use] };
       });
       return reserved;
+    },
+    async renew(budget, run, now, allow) {
+      let isAllowed = true;
+      await records.change(encodeToken(budget), (before) => {
+        const own = before?.uses.find((use) => use.run === run);
+        const others = before?.uses.filter((use) => use !== own) ?? [];
+        isAllowed = !own || allow(others);
+        return own && isAllowed ? { uses: [...others, { ...own, at: now }] } : undefined;
+      });
+      return isAllowed;
     },
     async giveBack(budget, run) {
       await records.change(encodeToken(budget), (before) => before && { uses: before.uses.filter((use) => use.run !== run) });

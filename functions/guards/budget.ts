@@ -1,4 +1,14 @@
-import { type ActIntent, builtinTypeOf, cutsPower, type FunctionSpec, lastAct, orderInstead, type Reservations, type Use } from "#events";
+import {
+  type ActIntent,
+  builtinTypeOf,
+  cutsPower,
+  type Entry,
+  type FunctionSpec,
+  lastAct,
+  orderInstead,
+  type Reservations,
+  type Use,
+} from "#events";
 import { createIsBySite, isPreflight } from "../rules/acts.ts";
 import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
 import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
@@ -13,6 +23,13 @@ const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>
  */
 const onlyChecks = ({ function: { limit, own }, restarts = 0, verb }: ActIntent): boolean =>
   (verb === "cordon" && limit !== undefined && !own) || (restarts > 0 && own === "added" && !isRestart(verb));
+
+/** A request with an unknown outcome counts even if a person has said that it did not happen, because it may still take effect. */
+function mayHaveRestarted(entries: readonly Entry[]): boolean {
+  const unknown = new Set(entries.flatMap((entry) => (entry.is === "outcome" && entry.result === "cannot-tell" ? entry.step : [])));
+  const wasUnknown = entries.some((entry) => entry.is === "intent" && isRestart(entry.verb) && unknown.has(entry.step));
+  return wasUnknown || lastAct(entries, isRestart) !== undefined;
+}
 
 const freeAgainOf = ({ counted, rates }: Budget, used: readonly Use[], now: number) => freeAgain(rates, counted?.(used) ?? used, now);
 
@@ -70,7 +87,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     },
     giveBack: (intent) => giveBack(intent.machine, useOf(intent)),
     // The machine came back before its power was cut, or the cut was refused.
-    ended: async ({ machine, run }, entries) => (lastAct(entries, isRestart) ? undefined : giveBack(machine, run)),
+    ended: async ({ machine, run }, entries) => (mayHaveRestarted(entries) ? undefined : giveBack(machine, run)),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
       if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");
@@ -80,9 +97,11 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
       for (const budget of budgetsFor(intent)) {
         const { key, whose } = budget;
         const hasRoom = (used: readonly Use[]) => freeAgainOf(budget, used, now()) === undefined;
-        if (await reservations.reserve(key, use, now(), hasRoom, undefined, budget.isBySite)) reserved.push(key);
+        // A drain or a busy BMC can delay the restart for hours, so an earlier reservation counts from now.
+        const isCurrent = !isRestart(intent.verb) || intent.hasCut || (await reservations.renew(key, use, now(), hasRoom));
+        if (isCurrent && (await reservations.reserve(key, use, now(), hasRoom, undefined, budget.isBySite))) reserved.push(key);
         else {
-          for (const earlier of reserved) await reservations.giveBack(earlier, use);
+          if (isCurrent) for (const earlier of reserved) await reservations.giveBack(earlier, use);
           return (await spent(intent)) ?? wait(`${whose} was used up a moment ago`);
         }
       }

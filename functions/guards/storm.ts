@@ -2,10 +2,10 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type Clock, cached, type Storm } from "#events";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type OutageSources, readStorms } from "../recovery/outage.ts";
-import { isAutomatic, mayStopWork } from "../rules/acts.ts";
+import { isAutomatic, isPreflight, mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
-import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 
 /**
@@ -21,6 +21,18 @@ export function stormGuard(options: {
 }): BuiltinGuard {
   const { clock, limits, nodes, sources, storms } = options;
   const groupsNow = cached(clock, async () => readStorms(await nodes(), sources, limits));
+  const oneMore = cached(clock, async () => {
+    const all = await nodes();
+    const silent = new Set(all.flatMap(({ machine, ready }) => (ready === "unknown" ? machine : [])));
+    return { silent, groups: await readStorms(all, sources, limits, 1) };
+  });
+  /** Readiness asks about a machine that has not failed yet, and its failure would count too. */
+  const preview = async (machine: string, mine: readonly string[]): Promise<Answer | undefined> => {
+    const { groups, silent } = await oneMore();
+    const group = silent.has(machine) ? undefined : groups.find((one) => mine.includes(one));
+    if (group === undefined) return undefined;
+    return wait(`other machines in ${group} are unresponsive, so one more failure would count as a mass failure`);
+  };
   const concerns = (intent: ActIntent) => isAutomatic(intent) && mayStopWork(intent);
   return {
     name: "storm",
@@ -34,7 +46,7 @@ export function stormGuard(options: {
       const storm = nextStorms(await storms(), [], clock.now(), limits.cooldownMs).find(({ group }) => mine.includes(group));
       // Read the cluster only if the store knows of no storm.
       const group = storm?.group ?? (await groupsNow()).find((one) => mine.includes(one));
-      if (group === undefined) return allow("no mass failure");
+      if (group === undefined) return (isPreflight(intent) && (await preview(machine.name, mine))) || allow("no mass failure");
       return wait(`too many machines in ${group} stopped responding at once. Check the network. ${all}`);
     },
   };

@@ -118,19 +118,27 @@ async function hasLostPower(machine: Machine, { store }: OutageSources): Promise
  * The groups that are in a storm now, as `stormsIn` judges `readCutOff`, but without reading the whole fleet. It reads the machines whose
  * Nodes are Unknown, and then only as many others as prove that a group is large enough for its losses. If the fleet is in a storm, other
  * groups may be missing.
+ *
+ * @param more with 1, returns the groups that one more lost machine would bring into a storm
  */
-export async function readStorms(nodes: readonly NodeView[], sources: OutageSources, limits: StormLimits): Promise<readonly string[]> {
-  if (!areSeveralUnknown(nodes)) return [];
+export async function readStorms(
+  nodes: readonly NodeView[],
+  sources: OutageSources,
+  limits: StormLimits,
+  more: 0 | 1 = 0,
+): Promise<readonly string[]> {
+  const unknown = nodes.filter(isUnknown);
+  if (unknown.length + more < 2) return [];
   const { inventory } = sources;
-  const { lost, meant: first } = await readCutOff(nodes.filter(isUnknown), sources);
-  if (lost.length > maxLost(fleet, nodes.length, limits)) return [fleet];
+  const { lost, meant: first } = await readCutOff(unknown, sources);
+  if (lost.length + more > maxLost(fleet, nodes.length, limits)) return [fleet];
   const meant = [...first];
   const others = nodes.filter((node) => !isUnknown(node));
   const unread = new Map(withMachines(others, inventory));
   for (let each = 8; ; each *= 2) {
     // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
-    const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits);
-    const possible = stormsIn({ lost, meant }, limits).filter((group) => !certain.includes(group));
+    const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits, more);
+    const possible = stormsIn({ lost, meant }, limits, more).filter((group) => !certain.includes(group));
     if (certain.includes(fleet) || possible.length === 0) return certain;
     const wanted = new Map(possible.map((group) => [group, each]));
     const next: NodeView[] = [];

@@ -48,12 +48,16 @@ export interface StormLimits {
 /** The group of all machines. */
 export const fleet = "the fleet";
 
-/** The groups that have lost more machines than allowed: the whole fleet, or the machines of one failure domain, such as a switch. */
-export function stormsIn({ lost, meant }: Outage, limits: Pick<StormLimits, "most" | "share">): readonly string[] {
+/**
+ * The groups that have lost more machines than allowed: the whole fleet, or the machines of one failure domain, such as a switch.
+ *
+ * @param more judges each group as if it had lost this many more machines
+ */
+export function stormsIn({ lost, meant }: Outage, limits: Pick<StormLimits, "most" | "share">, more: 0 | 1 = 0): readonly string[] {
   // One lost machine is always allowed.
-  if (lost.length < 2) return [];
+  if (lost.length + more < 2) return [];
   const [sizes, losses] = [countByGroup(meant), countByGroup(lost)];
-  return [...losses].flatMap(([group, count]) => (count > maxLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
+  return [...losses].flatMap(([group, count]) => (count + more > maxLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
 }
 
 /** How many machines of a group of this size may fail at once without a storm. */

@@ -111,6 +111,34 @@ test("budgets: a recovery that never cut the power gives its place back when it 
   }
 });
 
+test("budgets: a request with an unknown outcome keeps its place, even if a person says that it did not happen", async () => {
+  const reservations = createReservations(createMemoryStore({ clock: systemClock }), 90 * 24 * hour);
+  const guard = budgetGuard({ reservations, now: () => hour });
+  const act = { step: "power off", attempt: 1, verb: "force-off", machine: "gpu-02" };
+  await guard.check(recovers("a", "force-off"));
+  await guard.ended?.({ machine: "gpu-02", run: "a" }, [
+    { is: "intent", ...act },
+    { is: "outcome", ...act, result: "cannot-tell" },
+    { is: "outcome", ...act, result: "not-done" },
+  ]);
+  expect(await reservations.uses("fleet")).toHaveLength(1);
+});
+
+test("budgets: a delayed restart counts from its last request, and waits if others have used the budget meanwhile", async () => {
+  const reservations = createReservations(createMemoryStore({ clock: systemClock }), 90 * 24 * hour);
+  let now = hour;
+  const guard = budgetGuard({ reservations, now: () => now });
+  expect(await guard.check(recovers("slow", "force-off"))).toMatchObject({ says: "allow" });
+  now += hour;
+  expect(await guard.check(recovers("slow", "force-off"))).toMatchObject({ says: "allow" });
+  for (const key of ["fleet", "machine/gpu-02"]) expect(await reservations.uses(key)).toEqual([{ run: "slow", at: 2 * hour }]);
+  now += 25 * hour;
+  for (const other of ["a", "b", "c", "d"]) await reservations.reserve("fleet", other, now, () => true);
+  expect(await guard.check(recovers("slow", "force-off"))).toMatchObject({ says: "wait" });
+  now += 25 * hour;
+  expect(await guard.check(recovers("slow", "force-off"))).toMatchObject({ says: "allow" });
+});
+
 test("budgets: of two that are used up, the one that is free again last is named", async () => {
   const reservations = createReservations(createMemoryStore({ clock: systemClock }), 90 * 24 * hour);
   const now = 100 * hour;

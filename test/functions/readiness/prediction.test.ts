@@ -100,3 +100,18 @@ test("a parked upgrade blocks the recovery of its machine, as predicted", async 
   await pass(15);
   expect(box.did.off).toBe(0);
 });
+
+test.for([
+  [2, { state: "blocked", code: "storm", class: "wait" }, 0],
+  [8, { state: "recover" }, 1],
+])("beside a lost machine among %i workers, a machine's own failure counts towards a mass failure", async ([workers, readiness, cuts]) => {
+  const names = ["cp-1", "cp-2", "cp-3", ...Array.from({ length: workers }, (_, index) => `w-${index + 1}`)];
+  const { box, cli, json, pass, world } = await startSite({ names });
+  await cli("trust w-2 observe");
+  world.machine("w-2").hang();
+  await pass(15);
+  expect((await json("why w-1")).readiness).toMatchObject(readiness);
+  box.hang();
+  await pass(10);
+  expect(box.did.off).toBe(cuts);
+});
