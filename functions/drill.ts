@@ -80,19 +80,19 @@ export default defineRunbook(
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
     else await proveReturned(machine, step, ports, before.bootId, before.system);
     const back = await step.read("note when it was back", () => ports.history.now());
-    const forced = isForced && !(shown instanceof TerminalError) ? await forcedCycle(machine, outlets, step, ports) : undefined;
+    const measured = { offMs: off - asked, bootMs: back - off, gpus: ports.inventory.machine(machine).gpus };
+    const graceful = { run: step.self.run, hardware, ...measured };
+    const forced = isForced && !(shown instanceof TerminalError) ? await forcedCycle(machine, outlets, graceful, step, ports) : undefined;
     const failure = [shown, forced].find((result) => result instanceof TerminalError);
     if (!failure) await calibrate(machine, event.data.manualReboot === true, step, ports);
     await uncordon(machine, step, ports);
     if (failure) throw failure;
 
-    const { gpus } = ports.inventory.machine(machine);
-    const measured = { offMs: off - asked, bootMs: back - off, gpus };
     const tested = {
       ...(forced === "proven" && { forceOff: "passed" as const }),
       ...(ports.cluster.absent && { withoutCluster: true as const }),
     };
-    const passed = { run: step.self.run, hardware, ...measured, ...shown, ...tested };
+    const passed = { ...graceful, ...shown, ...tested };
     await step.run("keep what was measured", () => ports.drills.pass(machine, passed));
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
     const untested = forced === "found-off" ? "somebody else powered it off first" : whyNot;

@@ -13,8 +13,8 @@ export interface Drills {
   of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
   /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
   forgetOutlets(machine: string): Promise<void>;
-  /** Invalidates the last passed drill, because the machine could not be forced off. */
-  failForceOff?(machine: string): Promise<void>;
+  /** Records that the machine could not be forced off, which invalidates its drills. A machine without a drill gets `graceful` for that. */
+  failForceOff?(machine: string, graceful?: Omit<Drill, "at">): Promise<void>;
 }
 
 /** A drill without its proof of the outlets. */
@@ -31,8 +31,8 @@ export const createDrills = (settings: Settings, clock: Clock): Drills => ({
     const drill = await settings.drill(machine);
     if (drill?.outlets) await settings.setDrill(machine, withoutOutlets(drill));
   },
-  async failForceOff(machine) {
-    const drill = await settings.drill(machine);
+  async failForceOff(machine, graceful) {
+    const drill = (await settings.drill(machine)) ?? (graceful && { ...graceful, at: new Date(clock.now()).toISOString() });
     if (drill) await settings.setDrill(machine, { ...drill, forceOff: "failed" });
   },
 });

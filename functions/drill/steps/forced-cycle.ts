@@ -1,6 +1,7 @@
 import {
   type Act,
   DeviceError,
+  type Drill,
   type Entry,
   explain,
   type PastAct,
@@ -46,15 +47,23 @@ export async function readStorageNodes(
 /**
  * Cuts the power of a drained, running machine with the acts and readings of a fence, but sets no taint, and brings the machine back. A
  * failure is returned, so that the machine goes back into service first.
+ *
+ * @param graceful what the graceful cycle has measured
  */
-export async function forcedCycle(machine: string, outlets: OutletIds | undefined, run: Step, ports: Forcing): Promise<Forced> {
+export async function forcedCycle(
+  machine: string,
+  outlets: OutletIds | undefined,
+  graceful: Omit<Drill, "at">,
+  run: Step,
+  ports: Forcing,
+): Promise<Forced> {
   const step = prefixed(run, forcedPrefix);
   const { bootId, system } = await noteBefore(machine, step, ports);
   await forfeitLeadership(machine, step, ports);
   const usesOutlets = outlets !== undefined && isCutByOutlets(ports.inventory.machine(machine));
   const forced = usesOutlets ? await byOutlets(machine, outlets, step, ports) : await byBmc(machine, step, ports);
   const whileOff = forced === "proven" && !usesOutlets ? await probeWhileOff(machine, step, ports) : null;
-  if (forced instanceof TerminalError) await step.run("invalidate its last drill", () => ports.drills.failForceOff?.(machine));
+  if (forced instanceof TerminalError) await step.run("invalidate its last drill", () => ports.drills.failForceOff?.(machine, graceful));
   if (forced === "found-off") await askIfSwitchedOff(machine, step);
   const answers = async (signal: AbortSignal) => (await whatAnswersOn(machine, ports, signal)) !== undefined;
   const stillRuns = forced instanceof TerminalError && (await step.read("see whether it runs", answers));

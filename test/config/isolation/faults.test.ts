@@ -154,6 +154,17 @@ describe.concurrent("the process of a site's functions", () => {
     context.expect(await site.ended(run)).toBe("ok: 2022-01-01T00:00:00.000Z");
   });
 
+  test("fails a run that has more than 1000 calls of ports open", async (context) => {
+    const calls = (count) => `await Promise.all(Array.from({ length: ${count} }, () => ports.inventory.learnPatience("gpu")));`;
+    const files = {
+      "most.ts": own("most", calls(1000), 'uses: ["inventory"]'),
+      "more.ts": own("more", calls(1001), 'uses: ["inventory"]'),
+    };
+    const site = await startSite(context, files, { functionLimits: { busy: "2m" } });
+    context.expect(await site.run("most")).toBe("ok");
+    context.expect(await site.run("more")).toMatch(/^failed: 1000 calls of ports are open at once/);
+  });
+
   test("ends a run whose code never returns, and takes the ports from that code", async (context) => {
     const { expect } = context;
     const poll = 'for (;;) { await new Promise((resolve) => setTimeout(resolve, 20)); try { ports.inventory.has("gpu"); } catch (error) {';

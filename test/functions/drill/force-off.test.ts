@@ -125,6 +125,15 @@ test("after a failed forced power-off, only a drill that includes one is valid",
   expect(await lapsed()).toBeUndefined();
 });
 
+test("a forced power-off that fails in the first drill is remembered", async () => {
+  const site = await startFed({});
+  const refusal = new DeviceError("LO_BMC_REFUSED", { target: machine, operation: "force-off", effect: "none" }, "HTTP 400");
+  site.box.bmc.refuses = (verb) => (verb === "force-off" ? refusal : undefined);
+  expect(await site.agreed(await drill(site))).toMatch(/^failed/);
+  expect(await site.agreed(await drill(site, false))).toBe("ok");
+  expect(await drillLapsed(machine, site.runtime.settings, site.ports)).toContain("lightsout drill box --force-off");
+});
+
 test("somebody else's power-off proves nothing, and the drill asks before it powers the machine on", async () => {
   const site = await startFed({});
   const { of } = site.ports.power;
