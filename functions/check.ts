@@ -15,7 +15,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "check",
-    revision: 2,
+    revision: 3,
     on: checkRequested,
     uses: ["inventory", "cluster", "talos", "baselines", "restrictions"],
     acts: ["cordon"],
@@ -33,7 +33,9 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { machine, only } = event.data;
-    const wasOut = step.self.marks.includes("cordon");
+    const awaitsCheck = async (): Promise<boolean> => (await ports.baselines?.awaitsCheck(machine)) === true;
+    // A machine that failed after its uncordon is only quarantined.
+    const wasOut = step.self.marks.includes("cordon") || (await step.read("see whether it awaits a check", awaitsCheck));
     const checks = await step.read("note its checks", (signal) => checksOf(machine, { only, wasOut }, ports, signal), byNames);
     await requireJobsAllowed(machine, checks, step, ports);
     const hasJobs = checks.some(isJobCheck);

@@ -4,6 +4,7 @@ import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
 import { prefixed } from "./fragments/steps.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { keepGpuPodsOff, waitForJobs } from "./gpus/steps/gpu-pods.ts";
 import {
   conclude,
@@ -60,7 +61,8 @@ export default defineRunbook(
       if (gpuFaults) return { ...gpuFaults };
       throw new RefusedError(`GPU faults on ${machine} are only reported`, { hint: "Set gpuFaults: cold-cycle in its pool" });
     });
-    const repair = { ...allowed, machine, isOrdered: orderedBy(event) !== undefined };
+    const agents = inAnyBoot(Object.keys(await noteLastAgents(machine, step, ports)));
+    const repair = { ...allowed, machine, agents, isOrdered: orderedBy(event) !== undefined };
 
     const found = await examine("look at its GPUs", repair, step, ports);
     if (found.next === "nothing") return conclude(repair, found, step, ports);

@@ -2,28 +2,29 @@ import { nodeRetired, nodeReturnedLate, RefusedError } from "#events";
 import type { Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { untilCephUnblocks } from "./fragments/ceph-blocklist.ts";
-import { checkRecovered } from "./fragments/checks.ts";
+import { checkRecovered, quarantining } from "./fragments/checks.ts";
 import { proveReturned, uncordon } from "./fragments/service.ts";
 import { outageAttempts, prefixed } from "./fragments/steps.ts";
+import { inAnyBoot } from "./fragments/takes-pods.ts";
 import nodeLost from "./node-lost.ts";
 import { whyNotReturned } from "./probes/late-return.ts";
 import { defineRunbook } from "./runbook.ts";
 
 /**
- * Finish a recovery that timed out, once its machine is back: verify the machine, and remove that recovery's taint, cordon and quarantine.
- * Nothing is restarted.
+ * Finish a recovery that timed out or was ended, once its machine is back: verify the machine, and remove that recovery's taint, cordon and
+ * quarantine. Nothing is restarted.
  */
 export default defineRunbook(
   {
     id: "late-return",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: nodeReturnedLate,
     uses: nodeLost.uses as readonly (keyof Ports)[],
     acts: ["settle-node"],
     aim: "on",
     cancelOn: nodeRetired,
-    question: (machine) => `${machine} is back after its recovery timed out. May Lightsout return it to service?`,
+    question: (machine) => `${machine} is back after its recovery ended. May Lightsout return it to service?`,
     timeout: "2h",
     traits: {
       worksOn: "cluster-records",
@@ -36,20 +37,14 @@ export default defineRunbook(
     },
   },
   async ({ event, step, ports }) => {
-    const { bootBefore, machine, recovery, systemBefore } = event.data;
+    const { bootBefore, daemonSets = [], machine, recovery, systemBefore } = event.data;
     const check = async (signal: AbortSignal): Promise<void> => {
       const why = await whyNotReturned(event.data, await ports.cluster.node(machine, signal), ports, signal);
       if (why !== undefined) throw new RefusedError(`${machine} stays out of service: ${why}`);
     };
     await step.run("check that it may return", check, { guarded: true });
     await proveReturned(machine, step, ports, bootBefore, systemBefore);
-    const finishChecks = await checkRecovered(machine, step, ports, (reason) =>
-      step.run(
-        "quarantine it for its check",
-        () => ports.restrictions.quarantineForCheck?.(machine, { recovery, run: step.self.run, reason }),
-        { attempts: outageAttempts },
-      ),
-    );
+    const finishChecks = await checkRecovered(machine, inAnyBoot(daemonSets), step, ports, quarantining(machine, step, ports, recovery));
     await untilCephUnblocks(machine, prefixed(step, "before the last check: "), ports);
     // Minutes may have passed, in which somebody may have held the machine.
     await step.run("check that it may still return", check, { guarded: true });
@@ -59,6 +54,6 @@ export default defineRunbook(
     const message = `returned late, and was verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     await finishChecks();
-    step.endsAs(undefined, "it returned after its recovery had timed out");
+    step.endsAs(undefined, "it returned after its recovery had ended");
   },
 );

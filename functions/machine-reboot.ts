@@ -1,14 +1,16 @@
 import { machineRebootRequested, RefusedError } from "#events";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
+import { uncordonWhenBack } from "./fragments/checks.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
 import { actWhenDrained } from "./fragments/drained.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
 import { cordonUnless } from "./fragments/restart.ts";
 import { startedSince } from "./fragments/restarted.ts";
-import { noteSystem, proveReturned, uncordon } from "./fragments/service.ts";
+import { noteSystem, proveReturned } from "./fragments/service.ts";
 import { channelOf } from "./fragments/switch-off.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { rebootThroughFirmware } from "./fragments/talos-role.ts";
 import { readBootMarker } from "./probes/boot-marker.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
@@ -55,6 +57,7 @@ export default defineRunbook(
     if (!seen?.bootId) throw new RefusedError(`${machine} cannot be rebooted, because no Node reports its boot id`, { hint });
     const { bootId } = seen;
     const { system } = await noteSystem(machine, bootId, step, ports);
+    const agents = await noteLastAgents(machine, step, ports);
     const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
     const fulfilled = await cordonUnless(machine, async (signal) => (await since(signal)) ?? null, step, ports);
     if (fulfilled === null) {
@@ -65,7 +68,7 @@ export default defineRunbook(
       await actWhenDrained("restart", rebootThroughFirmware({ machine, bootId, bootMarker }, ports), step, ports);
     }
     await proveReturned(machine, step, ports, bootId, system);
-    await uncordon(machine, step, ports);
+    await uncordonWhenBack(machine, fulfilled === null ? agents : inAnyBoot(Object.keys(agents)), step, ports);
     if (fulfilled !== null) step.endsAs("needless");
     return fulfilled ?? undefined;
   },

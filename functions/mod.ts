@@ -50,7 +50,7 @@ export {
   bootstrapRequested, 
   checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, drillsRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, 
-  firmwareRolloutRequested, firmwareUpdateRequested, freezeReleased, freezeRequested,functionPaused, functionResumed,
+  fencedNodeBooted, firmwareRolloutRequested, firmwareUpdateRequested, freezeReleased, freezeRequested,functionPaused, functionResumed,
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,

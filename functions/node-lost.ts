@@ -7,6 +7,7 @@ import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
+import { noteLastAgents } from "./fragments/takes-pods.ts";
 import { wakeLost } from "./fragments/wake-only.ts";
 import { whileEvidenceHolds } from "./recovery/steps/early-cut.ts";
 import { unlessProofWasFalse } from "./recovery/steps/false-proof.ts";
@@ -18,7 +19,7 @@ import { defineRunbook } from "./runbook.ts";
 const results = {
   cut: "it was power-cycled",
   "found-off": "it was found off, and was powered on",
-  started: "it was found off, and somebody else powered it on",
+  started: "it was off, and somebody else powered it on",
 } as const;
 
 /**
@@ -77,10 +78,10 @@ export default defineRunbook(
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
+    const agents = await noteLastAgents(machine, step, ports);
     const watched = unlessProofWasFalse(machine, before.bootId, step, ports);
-    const cutting = loss.isReachable
-      ? buttonFirst(machine, watched, ports)
-      : whileEvidenceHolds(machine, { ...loss, incident }, watched, ports);
+    const patient = whileEvidenceHolds(machine, { ...loss, incident }, watched, ports);
+    const cutting = loss.isReachable ? buttonFirst(machine, patient, ports) : patient;
     const { is, isRevival } = await fenceLost(machine, cutting, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
     await clearNextStart(machine, step, ports);
     if (is !== "started") {
@@ -88,7 +89,7 @@ export default defineRunbook(
       await switchOn(machine, step, ports);
     }
     await proveReturned(machine, watched, ports, before.bootId, before.system);
-    const finishChecks = await checkRecovered(machine, step, ports);
+    const finishChecks = await checkRecovered(machine, agents, step, ports);
     await uncordon(machine, step, ports);
 
     const message = `brought back and verified by run ${step.self.run}`;

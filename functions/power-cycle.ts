@@ -3,15 +3,17 @@ import type { Ports } from "./define.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
+import { uncordonWhenBack } from "./fragments/checks.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/drain.ts";
 import type { PowerCutPorts } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
 import { onSince, orUpSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
-import { noteSystem, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { noteSystem, proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { askIfSwitchedOff, refuseIfOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
 import { passive } from "./rules/traits.ts";
@@ -64,6 +66,7 @@ export default defineRunbook(
     const noted = await step.read<BootSeen | string | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
     const seen = noted !== null && typeof noted === "object" ? noted : { bootId: noted };
     const before = await noteSystem(machine, seen.bootId, step, ports, { unlessAway: true });
+    const agents = before.bootId === null ? {} : await noteLastAgents(machine, step, ports);
     const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
     const fulfilled = await step.read("see whether it was started anew since", orUpSince(since, machine, step.self.position, ports));
     if (onlyIfOn && !fulfilled) await refuseIfOff(machine, step, ports);
@@ -79,7 +82,7 @@ export default defineRunbook(
     if (ports.cluster.absent) return end(await proveAlive(machine, whileOff, step, ports));
     if (before.bootId === null || isNeedless) await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, before.bootId, before.system);
-    await uncordon(machine, step, ports);
+    await uncordonWhenBack(machine, isNeedless ? inAnyBoot(Object.keys(agents)) : agents, step, ports);
     return end();
   },
 );

@@ -1,15 +1,19 @@
-import { listed, powerOffRequested } from "#events";
+import { listed, powerOffRequested, RefusedError } from "#events";
 import { proveGone } from "./fragments/alive.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/drain.ts";
+import { fenceAndLeaveOff, noteKeptPods } from "./fragments/leave-off.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 
-/** Drain a machine and shut it down. The power is forced off only if the request allows it. */
+/**
+ * Drain a machine and shut it down. The power is forced off only if the request allows it. With `fence`, the machine's pods and volumes are
+ * then released.
+ */
 export default defineRunbook(
   {
     id: "power-off",
@@ -17,9 +21,9 @@ export default defineRunbook(
     ifInterrupted: beginningAnew,
     on: powerOffRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],
-    acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on"],
+    acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on"],
     aim: "off",
-    keeps: ["cordon", "no-mains"],
+    keeps: ["cordon", "no-mains", "out-of-service-taint"],
     question: (machine) => `May Lightsout power off ${machine}?`,
     timeout: "1h",
     traits: {
@@ -34,18 +38,24 @@ export default defineRunbook(
     },
   },
   async ({ event, step, ports }) => {
-    const { machine, hard } = event.data;
+    const { fence, machine, hard } = event.data;
     const warning = await requireWayToSwitchOff(machine, hard, step, ports);
-    const { left, power, undone } = await takeOutOfService(machine, step, ports, hard);
+    const { isCordoned, left, power, undone } = await takeOutOfService(machine, step, ports, hard);
+    if (fence && undone !== undefined)
+      throw new RefusedError(`${undone}. Its pods cannot be released`, {
+        hint: `To force it off anyway: lightsout power off ${machine} --hard`,
+      });
+    if (fence && isCordoned) return await fenceAndLeaveOff(machine, step, ports);
     if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.
     const outcome = power !== "off" || undone === undefined ? await switchOff(machine, hard, step, ports) : undefined;
     await proveGone(machine, step, ports);
     const wasSent = outcome?.result === "done";
     const doubt = warning ?? (hard || !wasSent ? await doubtThatOff(machine, wasSent, step, ports) : undefined);
-    return [doubt, undone, left && stillBound(machine, left)].filter(Boolean).join(". ") || undefined;
+    const kept = hard && isCordoned ? await noteKeptPods(machine, step, ports) : left && stillBound(machine, left);
+    return [doubt, undone, kept].filter(Boolean).join(". ") || undefined;
   },
 );
 
 const stillBound = (machine: string, pods: readonly string[]): string =>
-  `The drain left ${listed(pods)}. A StatefulSet replaces such a pod only when ${machine} is on again, or after kubectl delete pod --force`;
+  `The drain left ${listed(pods)}. A StatefulSet replaces such a pod only when ${machine} is on again, or after lightsout power off ${machine} --fence`;

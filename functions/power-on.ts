@@ -2,11 +2,13 @@ import { powerOnRequested } from "#events";
 import { probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
+import { uncordonWhenBack } from "./fragments/checks.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince } from "./fragments/power.ts";
-import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { noteBefore, proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 
@@ -14,7 +16,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "power-on",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: powerOnRequested,
     uses: [
@@ -49,6 +51,8 @@ export default defineRunbook(
   async ({ event, step, ports }) => {
     const { confirm, machine } = event.data;
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
+    // This finishes a fence. Any other start may be part of a cold start, in which DaemonSets wait for machines that are still off.
+    const agents = step.self.marks.includes("out-of-service-taint") ? await noteLastAgents(machine, step, ports) : {};
     await restoreIfAsleep(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
@@ -57,7 +61,7 @@ export default defineRunbook(
     if (ports.cluster.absent) return await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
-    await uncordon(machine, step, ports);
+    await uncordonWhenBack(machine, inAnyBoot(Object.keys(agents)), step, ports);
     if (confirm !== machine || !(await step.read("see whether it was kept off", () => ports.restrictions.hasOldEtcd(machine)))) return;
     // Until it is a member, it may run the old etcd, and a rebuild must not start another old member beside it.
     await memberHealthy(machine, step, ports);

@@ -1,10 +1,12 @@
 import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
 import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
+import { uncordonWhenBack } from "./fragments/checks.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
 import { uncordon } from "./fragments/service.ts";
 import { outageAttempts, prefixed } from "./fragments/steps.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
 import { seriousFaults } from "./gpus/rules/gpu-storms.ts";
 import { untilBack } from "./gpus/steps/gpu-proof.ts";
@@ -70,6 +72,7 @@ export default defineRunbook(
     let needless: string | null = await step.read("see that it is still wanted", whyNot);
     needless ??= await cordonUnless(machine, whyNot, step, ports);
     needless ??= await step.read("look again", whyNot, { attempts: outageAttempts });
+    const agents = needless === null ? await noteLastAgents(machine, step, ports) : {};
     if (needless === null) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
@@ -93,7 +96,7 @@ export default defineRunbook(
     await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: outageAttempts });
     await step.run("end the request", () => ports.gpuRepairs.endRequest(machine));
     if (needless === null || step.self.marks.includes("cordon")) await requireTalosRunning(machine, step, ports);
-    await uncordon(machine, step, ports);
+    await uncordonWhenBack(machine, inAnyBoot(Object.keys(agents)), step, ports);
     return needless ?? undefined;
   },
 );

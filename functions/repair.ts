@@ -1,6 +1,7 @@
 import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, TerminalError } from "#events";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { prefixed } from "./fragments/steps.ts";
+import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
 import { levelText } from "./repair/rules/repair.ts";
 import { examineWhenSure, failRepair, finishHealthy, finishRepaired, untilRestarted, verifyRepair } from "./repair/steps/repair.ts";
 import { tryLevel } from "./repair/steps/repair-levels.ts";
@@ -51,6 +52,7 @@ export default defineRunbook(
     });
 
     let found = await examineWhenSure(repair, step, ports);
+    const agents = inAnyBoot(Object.keys(await noteLastAgents(machine, step, ports)));
     let hasTried = false;
     for (const level of repairLevels) {
       if (found?.course.is !== "try" || found.course.level !== level) continue;
@@ -60,7 +62,7 @@ export default defineRunbook(
         hasTried = true;
         const isBack = level === "restart" || (await untilRestarted(machine, bootId, its, ports));
         if (isBack && (await verifyRepair(machine, course, its, ports)))
-          return await finishRepaired(machine, `repaired by ${levelText(course)}: ${why}`, step, ports);
+          return await finishRepaired(machine, agents, `repaired by ${levelText(course)}: ${why}`, step, ports);
         if (!isBack && level === "power-cycle")
           throw new TerminalError(`${machine} has not come back from its power cycle, and will not be power-cycled again`, {
             hint: `Check its console, and run \`lightsout why ${machine}\` for details`,
@@ -71,6 +73,6 @@ export default defineRunbook(
       if (course.doubt === "mends-nothing") break;
     }
     if (found && found.course.is !== "holds") return await failRepair(machine, found, hasTried, step, ports);
-    return await finishHealthy(machine, found, hasTried, step, ports);
+    return await finishHealthy(machine, agents, found, hasTried, step, ports);
   },
 );

@@ -275,6 +275,8 @@ export interface PodView {
   /** Only for the pod of a DaemonSet: whether it is Ready, and when its newest running container started, by its kubelet's clock. */
   readonly ready?: true;
   readonly started?: string;
+  /** Only for the pod of a DaemonSet that is not Ready: its kubelet last reported ready containers, as on a Node that has gone silent. */
+  readonly wasReady?: true;
   /** Only for the pod of a DaemonSet: it uses a PersistentVolumeClaim. */
   readonly hasClaims?: true;
   readonly phase: string;

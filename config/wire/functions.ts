@@ -45,6 +45,7 @@ import { type FunctionWithTraits, inheritedTraits } from "#functions/rules/trait
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
+import untaint from "#functions/untaint.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
@@ -53,6 +54,7 @@ import { createFunctionLoader, functionFiles } from "./function-files.ts";
 export const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   lateReturn,
+  untaint,
   recover,
   recoverEach,
   repair,

@@ -13,7 +13,7 @@ import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
 import { type Hold, holdsCovering } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import { type Command, isAction, lightsout, program, type Verb } from "./command.ts";
+import { type Command, fenceCommand, isAction, lightsout, program, type Verb } from "./command.ts";
 import type { Advice, Problem } from "./problem.ts";
 import { afterRefusal } from "./refusals.ts";
 import { isLeftOff, type Place, type SiteRecords } from "./site.ts";
@@ -34,7 +34,7 @@ const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
 const lookAt = (machine: string): string => `Check the console of ${machine} to see why it does not boot or join the cluster`;
 
 /** A release is enough for a machine that has come back. After a restart through its operating system, a power cycle is still untried. */
-export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
+export function adviceForQuarantine({ left, machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
   const [release, why] = [lightsout("release", machine), lightsout("why", machine)];
   if (quarantine?.after === "guard")
     return byHand(`Compare ${machine}, its BMC and its Node with lightsout.yaml, and correct what differs`, machine, release);
@@ -43,7 +43,10 @@ export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, 
   if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
     return { commands: [release, lightsout(want === "off" ? "power off" : "power cycle", machine, "--hard"), why] };
   if (isLeftOff(machine, site)) return { commands: [release, lightsout("power on", machine), why] };
-  return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);
+  if (site.isReady(machine)) return { commands: [release, why] };
+  const isTainted = left?.obligations.some(({ kind }) => kind === "out-of-service-taint");
+  const mayFence = quarantine?.notBooted && !isTainted && canBeCut(site.placeOf(machine));
+  return byHand(lookAt(machine), machine, release, ...(mayFence ? [fenceCommand(machine)] : []));
 }
 
 /** Only a new installation helps, and that wipes the disk. */

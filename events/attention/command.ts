@@ -35,6 +35,9 @@ export const lightsout = (verb: Verb, target?: string, ...args: readonly string[
   ...(args.length > 0 && { args }),
 });
 
+/** The command that releases the pods and volumes of a machine that no restart can fix. */
+export const fenceCommand = (machine: string): Action => lightsout("power off", machine, "--fence");
+
 /** A command of another program, such as `program("kubectl", "uncordon", node)`. */
 export const program = (...words: readonly string[]): Command => ({ words });
 

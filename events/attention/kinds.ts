@@ -61,11 +61,12 @@ const kinds = {
   // Unfinished work
   left: { unfinished: "cleanup" },
   order: { unfinished: "request" },
+  running: {},
   cordon: {},
   taint: {},
   "failed-taint": {},
   "rejected-change": {},
-  "on-since-backup": {},
+  "on-since-backup": { explains: ["running"] },
   "removed-asleep": {},
   removed: {
     explains: [

@@ -32,6 +32,7 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
     ...partlyCarriedOut(site),
     ...marked(site),
+    ...runningAgain(site),
     ...halfInstalled(site),
   ];
 }
@@ -182,6 +183,24 @@ const marked = (site: SiteRecords): Problem[] =>
       machines: [machine],
       ...advice,
       commands: [...advice.commands, lightsout("show", run)],
+    };
+  });
+
+/** Machines that are meant to be off, and that run with a cordon or a taint of ours. Sleeping and removed ones have their own entries. */
+const runningAgain = (site: SiteRecords): Problem[] =>
+  [...site.ledger.values()].flatMap(({ asleep, left, machine, oldEtcd, partly, quarantine, removed, want }) => {
+    if (!left || want !== "off" || (asleep ?? removed ?? quarantine ?? oldEtcd ?? partly) || !site.placeOf(machine)) return [];
+    const marks = left.obligations.filter(({ kind }) => kind === "cordon" || kind === "out-of-service-taint");
+    if (marks.length === 0 || !(site.isReady(machine) || site.isSick?.(machine))) return [];
+    return {
+      kind: "running",
+      subject: machine,
+      severity: "normal",
+      what: `${machine} is running, but is meant to be off, so it stays ${marks.map(({ kind }) => markTexts[kind]).join(" and ")}`,
+      machines: [machine],
+      commands: [lightsout("power on", machine), lightsout("power off", machine)],
+      // A Node stays Ready for a minute after its shutdown.
+      afterMs: patienceMs,
     };
   });
 

@@ -23,6 +23,7 @@ export {
 } from "./machine.ts";
 export {
   clusterSeen,
+  fencedNodeBooted,
   nodeLost,
   nodeLostBefore,
   nodeReady,

@@ -31,9 +31,21 @@ export const nodeReady = defineEvent("node-ready", {
   key: (data) => data.machine,
 });
 
-/** A machine has returned after its recovery timed out. `bootBefore` and `systemBefore` are what that run noted before the restart. */
+/** A machine has returned after its recovery ended. `bootBefore`, `systemBefore` and `daemonSets` are what that run noted before. */
 export const nodeReturnedLate = defineEvent("node-returned-late", {
-  schema: z.strictObject({ machine, recovery: z.string(), bootBefore: z.string().nullable(), systemBefore: z.string().nullable() }),
+  schema: z.strictObject({
+    machine,
+    recovery: z.string(),
+    bootBefore: z.string().nullable(),
+    systemBefore: z.string().nullable(),
+    daemonSets: z.array(z.string()).optional(),
+  }),
+  key: (data) => data.machine,
+});
+
+/** A machine that a run left fenced has booted, and cannot return to service yet. `bootBefore` is the boot that was fenced. */
+export const fencedNodeBooted = defineEvent("fenced-node-booted", {
+  schema: z.strictObject({ machine, bootBefore: z.string() }),
   key: (data) => data.machine,
 });
 

@@ -35,10 +35,13 @@ export const powerOnRequested = defineEvent("power-on-requested", {
   intends: "on",
 });
 
-/** Take a machine out of service and power it off. `hard` cuts the power; otherwise the operating system is asked to shut down. */
+/**
+ * Take a machine out of service and power it off. `hard` cuts the power; otherwise the operating system is asked to shut down. `fence`
+ * implies `hard`, and then releases the machine's pods and volumes.
+ */
 export const powerOffRequested = defineEvent("power-off-requested", {
   origin: "operator",
-  schema: stopOrder,
+  schema: stopOrder.extend({ fence: z.boolean().optional() }).overwrite((order) => (order.fence ? { ...order, hard: true } : order)),
   key: (data) => data.machine,
   intends: "off",
 });

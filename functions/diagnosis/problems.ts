@@ -1,14 +1,16 @@
 import { causeText, type DiagnosisCode } from "#adapters/operator/port.ts";
-import { type Advice, type DiagnosedMachine, lightsout, program } from "#events";
+import { type Advice, type DiagnosedMachine, fenceCommand, lightsout, program } from "#events";
 import { isRecovering, type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { attemptsFor } from "../repair/rules/repair.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
 import { awaitsInstall, isBeyondRecovery } from "./rules/diagnosis.ts";
+import { offersFence } from "./rules/fence-advice.ts";
 
 /** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
 const overdueMs = 12 * 60_000;
 /** These say no more than that a machine is down. */
 const plain: readonly DiagnosisCode[] = ["silent", "off", "no-node"];
+const deadHardware: readonly DiagnosisCode[] = ["drive-failed", "part-failed", "node-problem"];
 const classOf: Readonly<Partial<Record<DiagnosisCode, DiagnosedMachine["is"]>>> = {
   off: "off",
   "gpus-missing": "missing-gpus",
@@ -71,7 +73,8 @@ function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
 }
 
 /** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
-function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnosed): Advice {
+function adviceFor({ diagnosis, facts }: Diagnosed): Advice {
+  const { cause, code, next, remedy } = diagnosis;
   const { address, bmc, mains, name, node } = facts.machine;
   const why = lightsout("why", name);
   const hands = next.hands === undefined ? {} : { hands: next.hands };
@@ -80,6 +83,11 @@ function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnose
   // A machine that looks new may have been installed before Lightsout knew it.
   if (!facts.run && awaitsInstall(code, symptomsOf(facts)))
     return { ...hands, commands: [lightsout("install", name), why, ...(code === "off" ? [lightsout("power on", name)] : [])] };
+  if (offersFence(diagnosis, symptomsOf(facts))) {
+    // Other causes are investigated on the running machine, and a control plane may still serve etcd.
+    const comesFirst = deadHardware.includes(code) && facts.machine.role === "worker" && !facts.run;
+    return { ...hands, commands: comesFirst ? [fenceCommand(name), why] : [why, fenceCommand(name)] };
+  }
   if (!next.action) return { ...hands, commands: [why] };
   const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
   const hard = facts.node?.ready === "true" ? [] : ["--hard"];

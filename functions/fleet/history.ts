@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { type Build, talosRecord } from "#adapters/os/port.ts";
 import {
   builtinTypeOf,
+  clusterSeen,
   createBus,
   createIncidents,
   createLedger,
@@ -49,6 +50,8 @@ export interface History {
   coldBootMs?(machine: string): Promise<number>;
   /** How long ago the event at this position was stored, in milliseconds; `undefined` if there is none. */
   eventAgo?(position: number): Promise<number | undefined>;
+  /** The last outage of the cluster's API that began after this event position. `until` is absent until an instance reports its end. */
+  lastApiOutage?(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
   /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
   now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
@@ -84,7 +87,7 @@ export type Drift = {
 };
 
 export function createHistory(store: EventStore, now: () => number): History {
-  const bus = createBus(store, [upgradeRolledBack, driftFound, driftGone]);
+  const bus = createBus(store, [upgradeRolledBack, driftFound, driftGone, clusterSeen]);
   const ledger = createLedger(store);
   const incidents = createIncidents(store);
   const runs = createRuns(store);
@@ -108,6 +111,15 @@ export function createHistory(store: EventStore, now: () => number): History {
     async eventAgo(position) {
       const [record] = Number.isFinite(position) ? await store.log.read("events", ">", { after: position - 1, limit: 1 }) : [];
       return record?.seq === position ? now() - record.time : undefined;
+    },
+    async lastApiOutage(position) {
+      let last: { since: number; until?: number } | undefined;
+      for (const { event, received } of await bus.since(clusterSeen, "cluster", position)) {
+        const isOpen = last !== undefined && last.until === undefined;
+        if (last && isOpen && event.data.reachable) last.until = received;
+        if (!isOpen && !event.data.reachable) last = { since: received };
+      }
+      return last;
     },
     now,
     async loss(machine) {

@@ -2,16 +2,17 @@ import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type Pas
 import type { Unfinished } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, outletStates, whatAnswersOn } from "../probes/mains.ts";
-import { bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
+import { type Agents, agentsIn, bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
-import { checkRecovered } from "./checks.ts";
+import { checkRecovered, uncordonWhenBack } from "./checks.ts";
 import { finishFence } from "./fence.ts";
 import { cutMains, type PowerCutPorts } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
 import { shutdownTime } from "./switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./switch-on.ts";
+import { inAnyBoot } from "./takes-pods.ts";
 
 // What an interrupted run does with a machine that it has taken down in order to restart it. It never takes the machine down again.
 
@@ -88,10 +89,13 @@ export async function bringBack(run: RestartPorts): Promise<string | undefined> 
   return undefined;
 }
 
+/** The DaemonSets that the run has noted. A machine that it has only switched on may have resumed without a boot. */
+const notedAgents = ({ entries }: RestartPorts): Agents => inAnyBoot(Object.keys(agentsIn(entries)));
+
 /** Brings the machine back into service. */
 export async function finishRestart(run: RestartPorts): Promise<string | undefined> {
   const proof = await bringBack(run);
-  await uncordon(run.machine, run.step, run.ports);
+  await uncordonWhenBack(run.machine, notedAgents(run), run.step, run.ports);
   return proof;
 }
 
@@ -110,7 +114,7 @@ export const finishingRecovery: IfInterrupted<RestartPorts> = {
     const isRevival = acts.some(({ verb }) => verb === "mains-off") && !isCutByOutlets(ports.inventory.machine(machine));
     if (last && switchesOff(last.verb)) await finishFence(last, witnessesIn(entries), step, ports);
     await bringBack({ ...run, isRevival });
-    const finishChecks = await checkRecovered(machine, step, ports);
+    const finishChecks = await checkRecovered(machine, notedAgents(run), step, ports);
     await uncordon(machine, step, ports);
     if (isRevival) await untilBmcAnswers(machine, step, ports);
     await finishChecks();

@@ -2,11 +2,12 @@ import { type Check, type CheckOccasion, type CheckState, isJobCheck, type JobCh
 import { listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { dueAt, whyNotCreated } from "../rules/checks.ts";
+import type { Agents } from "../rules/journals.ts";
 import { noteBaseline, requireBaseline } from "./baseline.ts";
 import { runCheck } from "./run-check.ts";
 import { orBackInService, uncordon } from "./service.ts";
 import { outageAttempts, prefixed } from "./steps.ts";
-import { type Agents, isOnlyNode, noteAgents, requireTakingPods } from "./takes-pods.ts";
+import { isOnlyNode, noteAgents, requireTakingPods } from "./takes-pods.ts";
 
 type Checking = Pick<Ports, "inventory" | "cluster" | "baselines"> & Partial<Pick<Ports, "restrictions">>;
 
@@ -97,11 +98,50 @@ export async function returnChecked(
     // A rebuild has no rollout to stop. The controller reports its losses.
     if (when !== "rebuild") await requireBaseline(machine, its, ports, { isCordoned });
   };
+  await uncordonChecked(machine, checks, when, step, ports, await aroundUncordon(machine, requireWhole, step, ports));
+}
+
+/** Verifies a machine before its uncordon, unless it is the only Node for pods. The result verifies it after the uncordon. */
+async function aroundUncordon(
+  machine: string,
+  verify: (step: Step, isCordoned: boolean) => Promise<void>,
+  step: Step,
+  ports: Checking,
+): Promise<FinishChecks> {
   const isAlone = await step.read("see whether it is the only Node for pods", (signal) => isOnlyNode(machine, ports, signal), {
     attempts: outageAttempts,
   });
-  if (!isAlone) await requireWhole(step, true);
-  await uncordonChecked(machine, checks, when, step, ports, () => requireWhole(prefixed(step, "after the uncordon: "), false));
+  if (!isAlone) await verify(step, true);
+  return () => verify(prefixed(step, "after the uncordon: "), false);
+}
+
+/** Quarantines a machine until it passes `lightsout check`. That replaces the quarantine of the run `recovery`. */
+export const quarantining =
+  (machine: string, step: Step, { restrictions }: Checking, recovery = step.self.run): OnFailure =>
+  (reason) =>
+    step.run("quarantine it for its check", () => restrictions?.quarantineForCheck?.(machine, { recovery, run: step.self.run, reason }), {
+      attempts: outageAttempts,
+    });
+
+/** Requires after a restart that a machine takes pods, as after a change. Nobody may be watching, so a failure quarantines it. */
+async function checkAgents(
+  machine: string,
+  agents: Agents,
+  step: Step,
+  ports: Checking,
+  onFailure = quarantining(machine, step, ports),
+): Promise<FinishChecks> {
+  if (Object.keys(agents).length === 0) return async () => undefined;
+  const verify = (its: Step, isCordoned: boolean): Promise<void> =>
+    requireTakingPods(machine, agents, its, ports, { isCordoned: isCordoned && step.left("cordon") !== undefined, onFailure });
+  return await aroundUncordon(machine, verify, step, ports);
+}
+
+/** Uncordons a restarted machine once these DaemonSets are ready on it again. */
+export async function uncordonWhenBack(machine: string, agents: Agents, step: Step, ports: Checking): Promise<void> {
+  const finishChecks = await checkAgents(machine, agents, step, ports);
+  await uncordon(machine, step, ports);
+  await finishChecks();
 }
 
 /** The Jobs that can start on a cordoned Node, to which Longhorn attaches no volume. */
@@ -121,12 +161,13 @@ export async function checkInService({ checks, machine }: Proof, step: Step, por
 }
 
 /** Uncordons a repaired machine, with its checks. One that has kept its pods, because only a service was restarted, gets no Job. */
-export async function returnRepaired(machine: string, step: Step, ports: Checking): Promise<void> {
+export async function returnRepaired(machine: string, agents: Agents, step: Step, ports: Checking): Promise<void> {
   const due = async (signal: AbortSignal) => {
     const { checks = [] } = ports.inventory.machine(machine);
     return !checks.some(isJobCheck) || (await ports.cluster.node(machine, signal))?.unschedulable ? checks : conditionsOf(checks);
   };
-  await uncordonChecked(machine, await step.read("note its checks", due, byNames), "repair", step, ports);
+  const finishAgents = await checkAgents(machine, agents, step, ports);
+  await uncordonChecked(machine, await step.read("note its checks", due, byNames), "repair", step, ports, finishAgents);
 }
 
 /** Runs the Jobs that can start on a cordoned Node, uncordons the machine, and runs the other checks that are due. */
@@ -146,7 +187,7 @@ export async function uncordonChecked(
 
 /** Runs the remaining checks. Call it after the uncordon. */
 type FinishChecks = () => Promise<void>;
-/** Called before a failed Job ends the run. */
+/** Called before a failed check ends the run. */
 type OnFailure = (reason: string) => Promise<unknown>;
 
 async function checkCordoned(
@@ -171,10 +212,19 @@ async function checkCordoned(
   };
 }
 
-/** Runs the Jobs for `recovery` on a machine that is back, but still cordoned. Without checks for `recovery`, it adds no step. */
-export async function checkRecovered(machine: string, step: Step, ports: Checking, onFailure?: OnFailure): Promise<FinishChecks> {
+/** Checks the DaemonSets of a machine that is back but still cordoned, and runs its Jobs for `recovery`. Without either, it adds no step. */
+export async function checkRecovered(
+  machine: string,
+  agents: Agents,
+  step: Step,
+  ports: Checking,
+  onFailure?: OnFailure,
+): Promise<FinishChecks> {
+  const finishAgents = await checkAgents(machine, agents, step, ports, onFailure);
   const hasChecks = dueAt("recovery", ports.inventory.machine(machine).checks).length > 0;
-  return await checkCordoned(machine, hasChecks ? await noteChecks(machine, step, ports) : [], "recovery", step, ports, onFailure);
+  const checks = hasChecks ? await noteChecks(machine, step, ports) : [];
+  const finishChecks = await checkCordoned(machine, checks, "recovery", step, ports, onFailure);
+  return () => finishAgents().then(finishChecks);
 }
 
 /** Refuses a rebuild whose Jobs the cluster would reject. What the old Node lacks may be the reason for the rebuild. */

@@ -8,7 +8,7 @@ import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
 import { offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
-import { patience, releaseStorage } from "./release-storage.ts";
+import { patience, releaseStorage, StartedWhileFencedError } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { uncordon } from "./service.ts";
 import { outageAttempts } from "./steps.ts";
@@ -79,7 +79,9 @@ export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, st
   if (!found || found.isOn) return;
   const { isTainted, witnesses } = found;
   if (isTainted || (cut.verb === "force-off" && witnesses && (await staysOff(machine, witnesses, step, ports))))
-    await releaseStorage(machine, step, ports);
+    await releaseStorage(machine, step, ports).catch((error: unknown) => {
+      if (!(error instanceof StartedWhileFencedError)) throw error;
+    });
 }
 
 /** If a guard or a person refuses, the machine stays as it was, and may serve again. */
@@ -165,6 +167,8 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
  */
 async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
+    // A BMC needs mains, so the outlets of a machine that is to stay off would have to be turned on again.
+    if (await ports.restrictions.isMeantToBeOff(machine)) return null;
     const [bmc, outlets] = await Promise.all([
       askBmc(machine, ports, signal),
       answerOrReason(() => requireOutlets(machine, ports, signal)),

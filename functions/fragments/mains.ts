@@ -8,14 +8,16 @@ import {
   RefusedError,
   type Step,
   TerminalError,
+  withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
-import { askBmc, outletIds, requireOutlets, unprovenNow } from "../probes/mains.ts";
+import { askBmc, outletIds, outletStates, requireOutlets, unprovenNow } from "../probes/mains.ts";
 import { cutQuestion } from "../rules/journals.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { type HowToCut, restoreMains, switchOutletsOff } from "./outlets.ts";
+import type { Adapt } from "./steps.ts";
 
 // A cut goes one way down: `cutMains` orders and checks it, outlets.ts switches, and probes/ reads.
 
@@ -86,7 +88,8 @@ export async function cutMains(
       return await (act.before ?? act.observe)(signal);
     },
   });
-  const outcome = await switchOutletsOff(machine, step, ports, { ...how, first: (act) => first(looking(act)) }).catch(
+  const noting = isRevival && { each: notingRevival(machine, step, ports) };
+  const outcome = await switchOutletsOff(machine, step, ports, { ...how, ...noting, first: (act) => first(looking(act)) }).catch(
     async (error: unknown) => {
       if (error instanceof RefusedError || error instanceof DeniedError) await restoreMains(machine, step, ports, { as: "back on" });
       throw error;
@@ -94,19 +97,48 @@ export async function cutMains(
   );
   if (outcome.result === "already") return { ...outcome, isProof: false };
   if (outcome.result === "left-undone") {
+    if (isRevival) await withdrawRevivalIfPowered(machine, step, ports);
     await restoreMains(machine, step, ports, { as: "back on" });
     throw new TerminalError(`${machine} was not disconnected from power: ${outcome.seen}`, {
       hint: "Run `lightsout doctor` to check its outlets",
     });
   }
-  const hadBmc = !isRevival && !isCutByOutlets(ports.inventory.machine(machine));
-  const checked = await checkCut(machine, seen, hadBmc, step, ports);
+  const checked = await checkCut(machine, seen, isRevival, step, ports);
   if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
   return { ...outcome, ...checked };
 }
 
-/** @param hadBmc its BMC answered before the cut, so its silence confirms the cut */
-async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boolean, step: Step, ports: PowerCutPorts) {
+/** Records a revival before its last outlet is turned off, so that no later run repeats the cut, however this one ends. */
+const notingRevival =
+  (machine: string, step: Step, ports: PowerCutPorts): Adapt =>
+  (act) => {
+    let isLast = true;
+    return {
+      ...act,
+      async before(signal) {
+        const [now, outlets] = await Promise.all([
+          (act.before ?? act.observe)(signal),
+          outletStates(machine, ports, withTimeout(signal, 5000)),
+        ]);
+        isLast = outlets.filter(({ state }) => state === "on").length <= 1;
+        return now;
+      },
+      async perform(permit) {
+        if (isLast) await ports.restrictions.setRevival(machine, step.self.run);
+        return await act.perform(permit);
+      },
+    };
+  };
+
+/** Withdraws that record if the machine has evidently kept its power: an outlet is still on or delivers power, or the machine responds. */
+async function withdrawRevivalIfPowered(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
+  const withdraw = async (signal: AbortSignal): Promise<void> => {
+    if ((await lookWithoutMains(machine, ports, signal)).hasPower) await ports.restrictions.setRevival(machine, undefined);
+  };
+  await step.run("check whether the revival counts", withdraw, { timeout: "1m" });
+}
+
+async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
   const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
     // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));
@@ -118,7 +150,7 @@ async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boole
   await step.sleep("let it be without mains", `${offMs / 1000}s`);
   const look = (signal: AbortSignal) => lookWithoutMains(machine, ports, signal);
   const wouldProve = step.self.isPlan && (await unprovenNow(machine, ports)) === undefined;
-  const planned = { doubt: null, mayLag: false, bmcAnswers: false, isProven: wouldProve };
+  const planned = { doubt: null, hasPower: false, mayLag: false, bmcAnswers: false, isProven: wouldProve };
   const found = await step.read("see that it has no power", look, { planned, timeout: "1m" });
   const agrees = (signal: AbortSignal) => look(signal).then((now) => now.doubt === null && now);
   const late = found.mayLag ? await step.until("its outlets confirm it", agrees, { every: "20s", within: "1m" }) : undefined;
@@ -128,12 +160,14 @@ async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boole
     await restoreMains(machine, step, ports, { as: "back on" });
   };
   if (doubt !== null) {
+    if (isRevival) await withdrawRevivalIfPowered(machine, step, ports);
     await disprove();
     throw new TerminalError(`The outlets of ${machine} were turned off, but ${doubt}`, {
       hint: `They are on again. Check that its power cables match mains: in lightsout.yaml, then: lightsout drill ${machine}`,
     });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
-  const isConfirmed = draws || (hadBmc && !bmcAnswers);
+  // The silence of a BMC that answered before the cut confirms the cut.
+  const isConfirmed = draws || (!isRevival && !isCutByOutlets(facts) && !bmcAnswers);
   return { bmcAnswers, isProof: isProven && isConfirmed && isAlone, lostCluster: hadCluster && !isAlone };
 }

@@ -64,6 +64,8 @@ export interface HowToCut {
   readonly isDown?: boolean;
   /** Applies to each act until an outlet was switched off. */
   readonly first?: Adapt;
+  /** Applies to the act of every outlet. */
+  readonly each?: Adapt;
   /** Performs those acts instead of `step.act`, for a machine that must still be drained then. */
   readonly performFirst?: Step["act"];
 }
@@ -76,7 +78,7 @@ export async function switchOutletsOff(
   machine: string,
   step: Step,
   ports: Feeding & Pick<Ports, "os">,
-  { first, isDown, performFirst }: HowToCut,
+  { each = (act) => act, first, isDown, performFirst }: HowToCut,
 ): Promise<ActOutcome> {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };
   const switchOff = (name: string, act: Act) => {
@@ -95,7 +97,7 @@ export async function switchOutletsOff(
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
-    const { code, result, seen } = await switchOff(`switch ${name} off`, act);
+    const { code, result, seen } = await switchOff(`switch ${name} off`, each(act));
     if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
     if (code === "restarted") return { code, result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };

@@ -11,6 +11,9 @@ export const patience: Duration = "5m";
 /** Less than the time limit of a step. */
 const requestsMs = 20_000;
 
+/** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
+export class StartedWhileFencedError extends TerminalError {}
+
 /** Taints a machine that is proven off, removes its pods, and waits for a limited time until its volumes are detached. */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const { cluster, restrictions } = ports;
@@ -95,7 +98,7 @@ async function takeTaintBack(machine: string, step: Step, ports: PowerCutPorts):
     const hint = `Its storage is being detached while it runs. Remove the taint: kubectl taint node ${node} node.kubernetes.io/out-of-service-`;
     throw new TerminalError(`${what}, and its taint cannot be removed: ${explain(error)}`, { hint, cause: error });
   }
-  throw new TerminalError(`${what}. The taint was removed`, {
+  throw new StartedWhileFencedError(`${what}. The taint was removed`, {
     hint: `Find out who is working on ${machine}, then \`lightsout release ${machine}\``,
   });
 }

@@ -71,7 +71,8 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
     const { machine } = order;
     if (!(await switchOff(order, noted, step, ports))) return false;
     await step.sleep("let it be off long enough", `${Math.max(leastOffMs, milliseconds(ports.inventory.machine(machine).offFor)) / 1000}s`);
-    await step.act("power on", powerOn(machine, ports));
+    // If somebody else has switched it off, this is the first request of the attempt.
+    await step.act("power on", noted(powerOn(machine, ports)));
     return true;
   },
 
@@ -85,7 +86,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
       const how = isDown ? { first, fulfilled: undefined } : await halt(machine, step, ports, first);
       if (how.fulfilled || (await cutMains(machine, step, ports, how)).code === "restarted") return false;
     }
-    await switchOn(machine, step, ports);
+    await switchOn(machine, step, ports, noted);
     return true;
   },
 };

@@ -1,14 +1,12 @@
 import { type NodeView, type PodView, takesNewPods, workloadOf } from "#adapters/cluster/port.ts";
-import { type Duration, type Entry, listed, type Step, TerminalError } from "#events";
+import { type Duration, ignoreDeviceFailure, listed, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { startupTaint } from "../diagnosis/rules/diagnosis-facts.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { type Agents, agentsStep } from "../rules/journals.ts";
 import { untilNoObstacle } from "./steps.ts";
 
 type Reading = Pick<Ports, "inventory" | "cluster">;
-
-/** The DaemonSets that are ready on a machine, as `namespace/DaemonSet/name`, each with `PodView.started` of its pod. */
-export type Agents = { readonly [daemonSet: string]: string | null };
 
 const isReadyAgent = ({ daemonSet, deleting, ready }: PodView): boolean => daemonSet && ready === true && !deleting;
 
@@ -21,14 +19,6 @@ const shortName = (daemonSet: string): string => daemonSet.replace("/DaemonSet/"
 /** A plan shows DaemonSets by their names. */
 export const agentsInWords = { brief: true, says: (agents: Agents): string => listed(Object.keys(agents).map(shortName)) || "it has none" };
 
-const agentsStep = "note its DaemonSets";
-
-/** What `noteAgents` has noted in the journal of an interrupted run. */
-export function agentsIn(entries: readonly Entry[]): Agents {
-  const noted = entries.findLast((entry) => entry.is === "done" && entry.step === agentsStep);
-  return noted?.is === "done" ? (noted.result as Agents) : {};
-}
-
 /** All DaemonSets with a pod on a machine, for a proof that has nothing to compare with. */
 export async function agentsOn(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<Agents> {
   const pods = await cluster.pods(machine, signal);
@@ -38,6 +28,21 @@ export async function agentsOn(machine: string, { cluster }: Pick<Ports, "cluste
 /** Notes the DaemonSets that must be ready again after a restart. */
 export const noteAgents = (machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<Agents> =>
   step.read(agentsStep, async (signal) => readyAgents(await ports.cluster.pods(machine, signal)), agentsInWords);
+
+/** A restart must not wait for a cluster that does not answer. */
+const glanceMs = 10_000;
+
+/** Like `noteAgents`, for a machine that may have failed: notes those that were ready until then, as far as the cluster tells. */
+export function noteLastAgents(machine: string, step: Step, { cluster }: Pick<Ports, "cluster">): Promise<Agents> {
+  const read = async (signal: AbortSignal): Promise<Agents> => {
+    const pods = cluster.absent ? [] : await cluster.pods(machine, withTimeout(signal, glanceMs)).catch(ignoreDeviceFailure);
+    return readyAgents((pods ?? []).map((pod) => (pod.wasReady ? { ...pod, ready: true } : pod)));
+  };
+  return step.read(agentsStep, read);
+}
+
+/** These DaemonSets, for a machine whose pods need not have restarted. */
+export const inAnyBoot = (daemonSets: readonly string[]): Agents => Object.fromEntries(daemonSets.map((name) => [name, null]));
 
 /** Why a machine that has restarted since `before` was noted takes no pods; `null` if it does. */
 async function whyNoPods(machine: string, before: Agents, ports: Reading, signal: AbortSignal): Promise<string | null> {
@@ -72,7 +77,7 @@ const untilItTakesPods = (machine: string, before: Agents, within: Duration, ste
 
 /** Why a machine has stopped taking pods since `before` was noted, in the same boot; `null` if it still takes them. */
 export const whyNoPodsAnyMore = (machine: string, before: Agents, step: Step, ports: Reading): Promise<string | null> =>
-  untilItTakesPods(machine, Object.fromEntries(Object.keys(before).map((name) => [name, null])), "2m", step, ports);
+  untilItTakesPods(machine, inAnyBoot(Object.keys(before)), "2m", step, ports);
 
 /** Waits until a restarted machine takes pods: no startup taint remains, and the DaemonSets of `before` are ready again. */
 export async function requireTakingPods(
@@ -80,13 +85,15 @@ export async function requireTakingPods(
   before: Agents,
   step: Step,
   ports: Reading,
-  { isCordoned = true } = {},
+  { isCordoned = true, onFailure }: { readonly isCordoned?: boolean; readonly onFailure?: (reason: string) => Promise<unknown> } = {},
 ): Promise<void> {
   const why = await untilItTakesPods(machine, before, bootTimeout(machine, ports), step, ports);
   if (why === null) return;
   step.endsAs("check-failed");
   const pods = `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`;
-  throw new TerminalError(`${machine} is up, but cannot run pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`, {
+  const reason = `${machine} is up, but cannot run pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`;
+  await onFailure?.(reason);
+  throw new TerminalError(reason, {
     hint: isCordoned ? `Check \`${pods}\`. When that is fixed: lightsout check ${machine}` : pods,
   });
 }

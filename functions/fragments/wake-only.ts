@@ -9,6 +9,7 @@ import { nodeIfReachable } from "./restarted.ts";
 import { orBackInService, proveReturned, uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { channelOf, requireShutdown } from "./switch-off.ts";
+import { inAnyBoot, noteLastAgents } from "./takes-pods.ts";
 
 // What runbooks do differently for a machine that Lightsout can only wake: nothing cuts its power, and nothing proves that it is off.
 
@@ -52,6 +53,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
     return (await ports.power.of(machine).state(signal)).state === "off" ? "attested" : null;
   };
   if ((await step.read("see whether it is attested off", look)) === "attested") return false;
+  const agents = await noteLastAgents(machine, step, ports);
   await cordonLost(machine, step, ports);
 
   // Somebody may be working inside a silent machine, so only its owner can allow a start without a question.
@@ -71,7 +73,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   }
   // It may only have been cut off from the network, so a new boot is not demanded.
   await proveReturned(machine, step, ports, null);
-  const finishChecks = await checkRecovered(machine, step, ports);
+  const finishChecks = await checkRecovered(machine, inAnyBoot(Object.keys(agents)), step, ports);
   await uncordon(machine, step, ports);
   await finishChecks();
   return true;

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
 import { personText } from "#events";
-import { disrupts, worksWithoutCluster } from "../rules/acts.ts";
+import { disrupts, liftsTaint, worksWithoutCluster } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
 import { allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
@@ -47,6 +47,7 @@ export function holdGuard(options: {
   return {
     name: "hold",
     async check(intent) {
+      if (liftsTaint(intent)) return allow("it only removes a taint whose cause is over");
       const hold = await settings.holdOn(inventory.machine(intent.machine), now());
       const reason = hold ? holdText(hold) : await annotated(intent);
       return reason === undefined ? allow("not held") : held(intent, reason);

@@ -21,7 +21,7 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.failedRevivalOf(name);
-    if (tried && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
+    if (tried && tried.run !== intent.run && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
     if (about.length === 0) return allow("a drill verified its outlets");
     // A sleep is not urgent enough to ask a person.

@@ -41,9 +41,11 @@ export async function requireSilent(machine: string, ports: Pick<Ports, "invento
 /** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
 export async function lookWithoutMains(machine: string, ports: Looking, signal: AbortSignal) {
   let isSure = true;
+  let isFed = false;
   const ofOutlet = async (outlet: Outlet) => {
     const [{ raw, seems, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
     isSure &&= !seems;
+    isFed ||= state === "on" || watts >= leakWatts;
     if ((seems ?? state) !== "off") return `${outlet.name} is no longer off (${raw})`;
     return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
   };
@@ -61,6 +63,8 @@ export async function lookWithoutMains(machine: string, ports: Looking, signal: 
   const doubt = outlets.find((one) => one !== undefined) ?? ofMachine ?? null;
   return {
     doubt,
+    /** Unlike an outlet that does not answer, this shows that the cut has failed. */
+    hasPower: isFed || ofMachine !== undefined,
     mayLag: doubt !== null && ofMachine === undefined,
     bmcAnswers: typeof bmc !== "string",
     isProven: unproven === undefined && isSure,

@@ -4,10 +4,9 @@ import type { Ports } from "../define.ts";
 import { judgeNode } from "../rules/identity.ts";
 import { notYetEvicted } from "./evicted.ts";
 
-/** A recovery that timed out, and what it noted before the restart. */
-export interface TimedOutRecovery {
+/** What a run noted before it took its machine down. */
+export interface NotedBefore {
   readonly machine: string;
-  readonly recovery: string;
   readonly bootBefore: string | null;
   readonly systemBefore: string | null;
 }
@@ -15,9 +14,9 @@ export interface TimedOutRecovery {
 /** Whether a kubelet reports. Ready is not required: the pod network may not tolerate the out-of-service taint. */
 export const isReporting = (node: NodeView | undefined): node is NodeView => node?.ready === "true" || node?.ready === "false";
 
-/** Why the marks of that recovery must stay; `undefined` if the machine may be verified. */
+/** Why the marks of that run must stay; `undefined` if the machine may be verified. */
 export async function whyNotReturned(
-  { bootBefore, machine, systemBefore }: TimedOutRecovery,
+  { bootBefore, machine, systemBefore }: NotedBefore,
   node: NodeView | undefined,
   ports: Pick<Ports, "inventory" | "cluster">,
   signal?: AbortSignal,

@@ -2,17 +2,14 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import {
   builtinTypeOf,
   type Controller,
-  type Entry,
-  isRecovery,
+  fencedNodeBooted,
   type LedgerEntry,
   maxClockSkewMs,
   nodeReturnedLate,
-  type Obligation,
   outcomeOfRun,
   type RunSummary,
   type Runs,
   type RuntimeContext,
-  readJournal,
   recordChanges,
   resyncMs,
   stableId,
@@ -21,93 +18,96 @@ import {
 import type { Ports } from "../define.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { isReporting, type TimedOutRecovery, whyNotReturned } from "../probes/late-return.ts";
+import { isReporting, whyNotReturned } from "../probes/late-return.ts";
 import { heldByNode, holdText } from "../rules/holds.ts";
-import { bootIdIn, readySteps, systemIn } from "../rules/journals.ts";
-
-/** A recovery that timed out, and the reason of its quarantine while the machine is away. */
-interface Awaited {
-  readonly timedOut: TimedOutRecovery;
-  readonly reason: string;
-  readonly endedAt: number;
-}
+import { type EndedRun, readEndedRun, setBy } from "./ended-runs.ts";
 
 const atOnce = 16;
 const minuteMs = 60_000;
 
-/** The pause after each attempt that has left the machine quarantined. The last one repeats. */
+/** The pause after each attempt that has left the machine out of service. The last one repeats. */
 const pausesMs = [minuteMs, 5 * minuteMs, 30 * minuteMs, 120 * minuteMs, 720 * minuteMs];
 
-const isReadyTimeout = (entry: Entry): boolean =>
-  entry.is === "done" && entry.timedOut === true && entry.step.endsWith(readySteps.returned);
-
 /** The run that has left a machine out of service. `lightsout release` ends a hold and a quarantine together, so marks alone count too. */
-function leftBy({ left, quarantine, want }: LedgerEntry): string | undefined {
+function leftBy(entry: LedgerEntry): string | undefined {
+  const { quarantine, want } = entry;
   if (quarantine) return quarantine.after === "guard" ? undefined : quarantine.run;
-  if (!left || want === "off") return undefined;
-  const markOf = (kind: Obligation["kind"]): Obligation | undefined => left.obligations.find((mark) => mark.kind === kind);
-  const mark = markOf("cordon") ?? markOf("out-of-service-taint");
-  return mark && (mark.run ?? left.run);
+  return want === "off" ? undefined : (setBy(entry, "cordon") ?? setBy(entry, "out-of-service-taint"));
 }
 
-/** `undefined` unless the run is a recovery that gave up waiting for its machine, or that has not ended yet. */
-async function readAwaited(machine: string, id: string, runs: Runs, { store }: RuntimeContext): Promise<Awaited | "open" | undefined> {
-  const run = await runs.get(id, machine);
-  if (!run || !isRecovery(builtinTypeOf(run.event))) return undefined;
-  const { entries } = await readJournal(store, run.subject);
-  const end = entries.at(-1);
-  if (end?.is !== "finished") return "open";
-  if (!(end.code === "not-booted" || entries.some(isReadyTimeout))) return undefined;
-  return {
-    timedOut: { machine, recovery: run.run, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries) },
-    reason: `${run.function} ended with status ${end.status}: ${end.reason}`,
-    endedAt: end.at,
-  };
-}
+/** Whether the machine's return finishes this run's work. It ends only a quarantine for a timeout: any other needs a person. */
+const awaitsReturn = ({ hasFailedCheck, isRecovery, isTimedOut }: EndedRun, { quarantine }: LedgerEntry): boolean =>
+  isRecovery && !hasFailedCheck && (isTimedOut || !quarantine);
 
 /** Whether the boot that was proven off reports again. A Ready condition from before the timeout may only be stale. */
-function hasOutlivedFence({ endedAt, timedOut }: Awaited, node: NodeView | undefined): boolean {
-  if (!isReporting(node) || !node.outOfService || node.bootID !== timedOut.bootBefore) return false;
+function hasOutlivedFence({ endedAt, noted }: EndedRun, node: NodeView | undefined): boolean {
+  if (!isReporting(node) || !node.outOfService || node.bootID !== noted.bootBefore) return false;
   return node.readySince === undefined || Date.parse(node.readySince) > endedAt;
 }
+
+/** A machine that a recovery has only cordoned may return in the same boot. */
+const expectedOf = ({ hasSwitched, isTimedOut, noted }: EndedRun, node: NodeView): EndedRun["noted"] =>
+  hasSwitched || isTimedOut || node.outOfService ? noted : { ...noted, bootBefore: null };
 
 const isAttempt = ({ event }: RunSummary): boolean => builtinTypeOf(event) === nodeReturnedLate.type;
 
 /** Whether a person has ended an attempt, or another run has found a fault. A quarantine records only its first cause. */
 function needsPerson(run: RunSummary): boolean {
   const { code, status } = outcomeOfRun(run) ?? {};
-  return isAttempt(run) ? status === "cancelled" || status === "denied" : code === "check-failed" || code === "rolled-back";
+  if (code === "check-failed") return true;
+  return isAttempt(run) ? status === "cancelled" || status === "denied" : code === "rolled-back";
 }
 
 /**
- * Starts `late-return` for machines that are back after their recovery timed out. Until that succeeds, it keeps the reason of the
- * quarantine current, so that no view calls such a machine silent.
+ * Removes what ended runs have left on machines that are back. It starts `late-return` for the marks of a recovery, and `untaint` for a
+ * machine that has booted but must stay cordoned. Meanwhile it keeps the reason of a quarantine current, so that no view calls such a
+ * machine silent.
  */
 export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports: Ports): Controller {
-  const { bus, claims, clock, ledger, picture, settings, site } = runtime;
+  const { bus, claims, clock, ledger, picture, settings, site, store } = runtime;
   const { cluster, inventory } = ports;
   /** By run. The journal of a finished run is read once. */
-  const known = new Map<string, Awaited | "open" | undefined>();
+  const known = new Map<string, EndedRun | "open" | undefined>();
+  /** The boot for which the taint of a run was last to be removed. */
+  const untainted = new WeakMap<EndedRun, string>();
 
-  const obstacle = async (
-    timedOut: TimedOutRecovery,
-    node: NodeView,
-    { left, oldEtcd, want }: LedgerEntry,
-  ): Promise<string | undefined> => {
-    const { machine } = timedOut;
+  const ended = async (machine: string, run: string | undefined): Promise<EndedRun | undefined> => {
+    if (run === undefined) return undefined;
+    if (!known.has(run) || known.get(run) === "open") known.set(run, await readEndedRun(machine, run, runs, store));
+    const found = known.get(run);
+    return found === "open" ? undefined : found;
+  };
+  const isObserved = async (machine: string): Promise<boolean> => (await trustNow(machine, settings, inventory)).set === "observe";
+
+  /** Why the machine is out of service for more than its recovery. */
+  const otherCause = async (entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
+    const { machine, oldEtcd, want } = entry;
     if (want === "off" || oldEtcd) return "it is meant to be off";
-    if (left?.obligations.some(({ kind }) => kind === "half-installed")) return "it is only partly installed";
+    if (setBy(entry, "half-installed")) return "it is only partly installed";
+    const flash = await ports.restrictions.flashes?.of(machine);
+    if (setBy(entry, "pending-upgrade") ?? flash?.running ?? flash?.boot) return "it has an unfinished update";
+    const cordoning = await ended(machine, setBy(entry, "cordon"));
+    if (cordoning && !cordoning.isRecovery) return `${cordoning.function} has cordoned it`;
     const hold = await settings.holdOn(inventory.machine(machine), clock.now());
-    const why = hold ? `it is ${holdText(hold)}` : (heldByNode(node, clock.now()) ?? (await whyNotReturned(timedOut, node, ports)));
+    return hold ? `it is ${holdText(hold)}` : heldByNode(node, clock.now());
+  };
+
+  const obstacle = async (recovery: EndedRun, entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
+    const { machine } = entry;
+    const expected = expectedOf(recovery, node);
+    const why = (await otherCause(entry, node)) ?? (await whyNotReturned(expected, node, ports));
     if (why !== undefined) return why;
-    if ((await trustNow(machine, settings, inventory)).set === "observe") return "its trust is observe";
-    if (node.outOfService || isServing(machine, await nodeWithGpus(machine, ports, undefined), ports)) return undefined;
-    return node.ready === "true" ? `it is not Ready with ${inventory.machine(machine).gpus} GPUs` : "its Node is not Ready";
+    if (await isObserved(machine)) return "its trust is observe";
+    if (node.outOfService) return undefined;
+    // Without a new boot id, only the end of the incident shows that Ready is not stale.
+    if (node.ready !== "true" || (expected.bootBefore === null && (await ports.history.loss(machine)))) return "its Node is not Ready";
+    const serves = isServing(machine, await nodeWithGpus(machine, ports, undefined), ports);
+    return serves ? undefined : `it is not Ready with ${inventory.machine(machine).gpus} GPUs`;
   };
 
   /** Starts an attempt if one is due. Otherwise returns why not. */
-  const attempt = async ({ endedAt, timedOut }: Awaited): Promise<string | undefined> => {
-    const { machine, recovery } = timedOut;
+  const attempt = async ({ endedAt, run: recovery }: EndedRun, expected: EndedRun["noted"]): Promise<string | undefined> => {
+    const { machine } = expected;
     const recent = await runs.since(endedAt - maxClockSkewMs, machine);
     const source = `lightsout/${site}/late-returns/${recovery}`;
     const later = recent.filter((run) => (isAttempt(run) ? run.event.source === source : Date.parse(run.startedAt) > endedAt));
@@ -119,23 +119,42 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     if (blocking) return `${blocking.function} did not return it to service (${blocking.reason})`;
     const holder = await claims.holder(machine);
     if (holder) return `${holder.function} is working on it`;
-    await bus.publish(nodeReturnedLate, timedOut, { id: stableId("late-return", last?.run ?? recovery), source });
+    await bus.publish(nodeReturnedLate, { ...expected, recovery }, { id: stableId("late-return", last?.run ?? recovery), source });
     return undefined;
   };
 
-  const check = async (entry: LedgerEntry, run: string, node: NodeView | undefined): Promise<void> => {
+  /** Starts `untaint`, once for each boot. If that fails, the taint stays on the attention list. */
+  const removeTaint = async (entry: LedgerEntry, node: NodeView): Promise<void> => {
     const { machine, quarantine } = entry;
-    if (!known.has(run) || known.get(run) === "open") known.set(run, await readAwaited(machine, run, runs, runtime));
-    const awaited = known.get(run);
-    if (!awaited || awaited === "open") return;
-    let { reason } = awaited;
+    const fencing = node.outOfService ? await ended(machine, setBy(entry, "out-of-service-taint")) : undefined;
+    const bootBefore = fencing?.noted.bootBefore;
+    if (!bootBefore || untainted.get(fencing) === node.bootID || quarantine?.after === "guard") return;
+    if (await whyNotReturned({ machine, bootBefore, systemBefore: null }, node, ports)) return;
+    if ((await isObserved(machine)) || (await claims.holder(machine))) return;
+    const about = { id: stableId("untaint", fencing.run, node.bootID), source: `lightsout/${site}/late-returns` };
+    await bus.publish(fencedNodeBooted, { machine, bootBefore }, about);
+    untainted.set(fencing, node.bootID);
+  };
+
+  /** Returns whether something is left that a change of the Node can end. */
+  const check = async (entry: LedgerEntry, node: NodeView | undefined): Promise<boolean> => {
+    const { machine, quarantine } = entry;
+    const run = await ended(machine, leftBy(entry));
+    if (!run || !awaitsReturn(run, entry)) {
+      if (isReporting(node)) await removeTaint(entry, node);
+      return setBy(entry, "out-of-service-taint") !== undefined || known.get(leftBy(entry) ?? "") === "open";
+    }
+    let { reason } = run;
     if (isReporting(node)) {
-      const why = (await obstacle(awaited.timedOut, node, entry)) ?? (await attempt(awaited));
+      const blocked = await obstacle(run, entry, node);
+      if (blocked !== undefined) await removeTaint(entry, node);
+      const why = blocked ?? (await attempt(run, expectedOf(run, node)));
       reason = `it is back after its recovery timed out, ${why === undefined ? "and is being verified" : `but ${why}`}`;
     }
-    if (!quarantine || reason === quarantine.reason) return;
-    if (hasOutlivedFence(awaited, node)) await ports.history.evidence?.disprove(machine);
-    await ledger.change(machine, (now) => (now.quarantine?.run === run ? { ...now, quarantine: { ...now.quarantine, reason } } : now));
+    if (!quarantine || reason === quarantine.reason) return true;
+    if (hasOutlivedFence(run, node)) await ports.history.evidence?.disprove(machine);
+    await ledger.change(machine, (now) => (now.quarantine?.run === run.run ? { ...now, quarantine: { ...now.quarantine, reason } } : now));
+    return true;
   };
 
   return withRest(
@@ -148,16 +167,18 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
       async reconcile({ each }): Promise<number | undefined> {
         const seen = cluster.seen();
         if (!seen?.reachable) return undefined;
-        const byRun = new Map<string, LedgerEntry>();
-        for (const { value } of (await picture.records<LedgerEntry>("ledger")).values()) {
-          const run = leftBy(value);
-          if (run !== undefined && inventory.has(value.machine)) byRun.set(run, value);
-        }
-        for (const run of known.keys()) if (!byRun.has(run)) known.delete(run);
-        if (byRun.size === 0) return resyncMs;
+        const entries = [...(await picture.records<LedgerEntry>("ledger")).values()]
+          .map(({ value }) => value)
+          .filter((entry) => (leftBy(entry) ?? setBy(entry, "out-of-service-taint")) && inventory.has(entry.machine));
+        const named = new Set(entries.flatMap((entry) => [leftBy(entry), setBy(entry, "cordon"), setBy(entry, "out-of-service-taint")]));
+        for (const run of known.keys()) if (!named.has(run)) known.delete(run);
+        if (entries.length === 0) return resyncMs;
         const nodes = cluster.index?.()?.byMachine ?? new Map(seen.nodes.map((node) => [node.machine, node]));
-        await each([...byRun], atOnce, ([run, entry]) => check(entry, run, nodes.get(entry.machine)));
-        return byRun.keys().every((run) => known.has(run) && !known.get(run)) ? resyncMs : undefined;
+        let settled = 0;
+        await each(entries, atOnce, async (entry) => {
+          if (!(await check(entry, nodes.get(entry.machine)))) settled += 1;
+        });
+        return settled === entries.length ? resyncMs : undefined;
       },
     },
   );

@@ -52,15 +52,17 @@ interface Start {
   readonly wasOn: boolean;
 }
 
-/** The runs that have switched the machine on since this time, except those for these events. */
+/** The runs that have switched the machine on since this time, or may have, except those for these events. */
 export async function startsSince(store: EventStore, machine: string, since: number, except: (type: string) => boolean): Promise<Start[]> {
   const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !except(builtinTypeOf(event)));
   const found = others.map(async ({ run, subject }) => {
     const { entries } = await readJournal(store, subject);
     const act = lastAct(entries, (verb) => verb === "mains-on") ?? lastAct(entries, (verb) => verb === "power-on");
-    const outcome = act && outcomeOf(entries, act);
-    if (!act || outcome?.result !== "done" || outcome.at < since) return [];
-    return [{ run, at: outcome.at, verb: act.verb, wasOn: lastAct(entries, switchesOff) !== undefined }];
+    if (!act) return [];
+    // A start with an unknown outcome counts too. If it did not happen, the machine is off until another start.
+    const { at, result } = outcomeOf(entries, act) ?? { at: act.at, result: undefined };
+    if (result === "already" || at < since) return [];
+    return [{ run, at, verb: act.verb, wasOn: lastAct(entries, switchesOff) !== undefined }];
   });
   return (await Promise.all(found)).flat();
 }

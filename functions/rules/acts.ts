@@ -6,6 +6,7 @@ import {
   builtinTypeOf,
   configApplyRequested,
   type FunctionSpec,
+  fencedNodeBooted,
   functionsIn,
   isBuiltinThat,
   isRecovery,
@@ -50,9 +51,12 @@ export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">)
 export const isAutomatic = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.recovery || (isUnattended(intent) && (recovers(intent) || isBuiltinThat(isRepair, intent.function.on)));
 
-/** Whether the function finishes a recovery that timed out. A site's function that may do more on this event does not count. */
+/** Whether the function finishes a recovery that has ended. A site's function that may do more on this event does not count. */
 export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
   on === nodeReturnedLate && acts.every((verb) => verb === "settle-node");
+
+/** Whether the function only removes the taint of a fence that is over. That leaves the machine and its cordon as they are. */
+export const liftsTaint = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean => on === fencedNodeBooted && !own;
 
 /** Whether the function revives a silent BMC on a person's order. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;

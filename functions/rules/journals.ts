@@ -61,6 +61,18 @@ export const bootIdIn = (entries: readonly Entry[]): string | null =>
 export const systemIn = (entries: readonly Entry[]): string | null =>
   noted(entries, (step, result) => step === "note what it runs" && result);
 
+/** The DaemonSets that are ready on a machine, as `namespace/DaemonSet/name`, each with `PodView.started` of its pod. */
+export type Agents = { readonly [daemonSet: string]: string | null };
+
+/** The step that notes them before a restart. */
+export const agentsStep = "note its DaemonSets";
+
+/** What a run has noted in that step. */
+export function agentsIn(entries: readonly Entry[]): Agents {
+  const found = entries.findLast((entry) => entry.is === "done" && entry.step === agentsStep);
+  return found?.is === "done" ? (found.result as Agents) : {};
+}
+
 /** The version of Talos that an upgrade was to bring. */
 export const targetIn = (entries: readonly Entry[]): string | null =>
   noted(entries, (step, result) => step === "what it should run" && isObject(result) && Reflect.get(result, "version"));

@@ -10,7 +10,7 @@ export type RunbookId =
   | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
   | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
   | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"
-  | "scale-up" | "sleep" | "upgrade" | "wake";
+  | "scale-up" | "sleep" | "untaint" | "upgrade" | "wake";
 
 /** What a run does to its subject: while it runs, when it has succeeded, and when it had nothing to do. */
 type Phrases = readonly [doing: string, done: string, notDone: string];

@@ -119,7 +119,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       return machine.pods.map((pod) => ({
         ...podView(pod),
         ...(isEvictedByTaint(machine, pod) && { deleting: true }),
-        ...(pod.daemonSet && !pod.notReady && machine.isReady() && { ready: true }),
+        ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
       }));
     },
     async replicas(workloads, _, only) {

@@ -75,6 +75,7 @@ export const powerTitles: TitleTable = {
     "see whether somebody has switched its outlets on": "Check whether the outlets are on",
     "see whether it starts with mains": "Check whether the machine starts when power returns",
     "note that its mains were cut for its BMC": "Record the BMC's power cycle",
+    "check whether the revival counts": "Check whether the machine has lost power",
     "note the revival": "Record the BMC's power cycle",
     "what is known of its outlets": "Read the outlets' drill results",
     "see that its outlets answer, and whether its BMC is silent": "Check the outlets and the BMC",

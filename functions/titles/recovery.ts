@@ -50,6 +50,8 @@ export const recoveryTitles: TitleTable = {
     "note Ceph's blocklist after the detach": "Record Ceph's blocklist after the detach",
     "its pods are terminating": "Wait for the pods to be marked for deletion",
     "its pods and volumes are gone": "Wait until pods and volumes are released",
+    "list the pods and volumes that it keeps": "List the remaining pods and volumes",
+    "check that it has booted since the fence": "Check for a new boot",
     "see whether its BMC proves it off": "Check whether the BMC confirms the power is off",
     "see whether it has been off long enough": "Check how long the machine has been off",
     "check whether it runs although its BMC reads Off": "Check for a false Off reading",
@@ -85,6 +87,7 @@ export const recoveryTitles: TitleTable = {
   },
   variants: {
     "instead of an early {text}: {step}": "$2 (without fast failover)",
+    "wait again before {text}: {step}": "$2 (after new signs of life)",
     "the proof was false: {step}": "$1 (after a false reading)",
     "without a fence: {step}": "$1 (without fencing)",
     "its BMC answers: {step}": "$1 (the BMC responds again)",

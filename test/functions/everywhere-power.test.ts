@@ -20,6 +20,13 @@ tellEverywhere({ spec: powerOff, where: "by the BMC", data: { machine, hard: fal
   ["deaf", "crash", "parked"],
 ]);
 
+const fenced = { spec: powerOff, where: "with a fence", data: { machine, hard: true, fence: true }, isFenced: true } as const;
+tellEverywhere({ ...fenced, prepare: (world) => world.machine(machine).sickness.begin("dead-disk"), ends: "off", off: 1, on: 0 }, [
+  ["honest", "crash"],
+  ["lying", "stop"],
+  ["answer-losing", "crash"],
+]);
+
 tellEverywhere({ spec: powerOn, data: { machine }, prepare: (world) => world.machine(machine).press("off"), ends: "on", off: 0, on: 1 }, [
   ["honest", "crash"],
   ["honest", "stop"],

@@ -39,6 +39,8 @@ export interface Story {
   readonly meanwhile?: typeof agreeing;
   /** The power in the end, when all went well. */
   readonly ends: "on" | "off";
+  /** It stays off with the out-of-service taint. */
+  readonly isFenced?: true;
   /** At how many repetitions of the same read the worker is crashed. Default 5. */
   readonly looks?: number;
   /** What may be sent at most. */
@@ -150,9 +152,10 @@ async function check(story: Story, { world: { world, store }, status, reason, hi
     if (status !== "parked" && marked) expect(ledger.quarantine?.reason, where).toBeTruthy();
     return;
   }
-  const keeps = story.ends === "off" ? ["cordon"] : [];
+  const keeps = story.ends === "off" ? ["cordon", ...(story.isFenced ? ["out-of-service-taint"] : [])] : [];
   expect(box.asked() ?? box.power(), where).toBe(story.ends);
-  expect(box.node.taintedAt, where).toBeUndefined();
+  expect(box.node.taintedAt !== undefined, where).toBe(story.isFenced === true);
+  if (story.isFenced) expect([box.pods, box.volumes], where).toEqual([[], []]);
   expect([box.gpus.failed(), box.node.labels], where).toEqual([0, {}]);
   expect(ledger.quarantine ?? ledger.unsettled, where).toBeUndefined();
   expect(ledger.left?.obligations.map((open) => open.kind) ?? [], where).toEqual(keeps);

@@ -19,7 +19,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   expect(await rig.lines(run)).toMatchInlineSnapshot(`
     [
       "started node-lost for gpu-02",
-      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true}",
+      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true,"silence":{"at":1767225660000,"lease":"renewal 0"}}",
       "waiting "give it a chance to return"",
       "done "give it a chance to return"",
       "waiting "nothing on it answers"",
@@ -27,6 +27,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
       "done "collect evidence" {"state":"On","firmware":"idle","watts":180,"log":[],"pods":["default/train-0"],"bootID":"gpu-02-boot-1"}",
       "done "note its boot id" "gpu-02-boot-1"",
       "done "note what it runs" "Talos (v1.13.9)"",
+      "done "note its DaemonSets" {"default/cilium-x":null}",
       "obliged cordon",
       "intent "cordon" cordon #1",
       "outcome "cordon" done: unschedulable",
@@ -62,9 +63,14 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
       "waiting "Talos is running"",
       "done "Talos is running" "running"",
       "done "what it runs now" "Talos (v1.13.9)"",
+      "done "see whether it is the only Node for pods" false",
+      "waiting "it takes pods"",
+      "done "it takes pods" true",
       "cleared cordon",
       "done "uncordon" "ours"",
       "done "report"",
+      "waiting "after the uncordon: it takes pods"",
+      "done "after the uncordon: it takes pods" true",
       "finished ok",
     ]
   `);
@@ -156,6 +162,7 @@ test("power-cycle: off is confirmed before the machine is switched on, and on is
       "started power-cycle for gpu-02",
       "done "note its boot id" {"bootId":"gpu-02-boot-1","power":{"state":"on","lastReset":"0"}}",
       "done "note what it runs" "Talos (v1.13.9)"",
+      "done "note its DaemonSets" {}",
       "done "see whether it was started anew since"",
       "done "see that its BMC answers" "on"",
       "done "find its Node" "gpu-02"",

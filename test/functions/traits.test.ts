@@ -29,7 +29,7 @@ test("only these runbooks wait for quiet hours, restart one of two control plane
 test("every runbook that works on a machine takes it from one that only changes cluster records", () => {
   const precedence = createPrecedence(runbooks);
   const holders = idsWhere(({ worksOn }) => worksOn === "cluster-records");
-  expect(holders).toEqual(["csr-approver", "drift-repair", "late-return"]);
+  expect(holders).toEqual(["csr-approver", "drift-repair", "late-return", "untaint"]);
   const waiting = (id) => holders.some((holder) => !precedence(waitingRun(id), waitingRun(holder)));
   expect(idsWhere((_, { acts, id }) => acts.length > 0 && waiting(id))).toEqual(holders);
 });

@@ -100,6 +100,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, wo
     bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns()),
     cordon: ({ machines }) => isBlind() || some(machines, ({ node }) => node.unschedulable),
     taint: ({ machines }) => isBlind() || some(machines, ({ node }) => node.taintedAt !== undefined),
+    running: ({ machines }) => isBlind() || some(machines, ({ up }) => up()),
     cluster: () => !world.api.reachable,
     node: ({ machines }) => isBlind() || some(machines, ({ node }) => !node.exists),
     freeze: () => freeze !== undefined,

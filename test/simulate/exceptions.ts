@@ -29,15 +29,8 @@ export const limitsOfPromises = {
     "failed-restart",
     "job-after-upgrade",
     "late-gpu-fault",
-    "unfinished-attempt",
   ],
-  "Recovery does not interrupt a running, rebooting or serviced machine": [
-    "unknown-address",
-    "second-failure",
-    "cut-restarting",
-    "unseen-flash",
-    "new-mark",
-  ],
+  "Recovery does not interrupt a running, rebooting or serviced machine": ["unknown-address", "cut-restarting", "unseen-flash", "new-mark"],
   "A mass failure stops automatic recovery": ["old-failure", "powered-off", "first-on-hold"],
   "Your freeze, hold or cancellation wins": ["request-in-flight", "resumed-power-off", "retired-but-requested"],
   "Nothing is lost without your approval": [

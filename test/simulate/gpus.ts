@@ -126,8 +126,7 @@ export const gpuInvariants: Readonly<Record<string, (sent: Sent, site: Site) => 
       verb === "power-on" ? [...repairs, "node-lost"].includes(name) : verb === "os-reboot" && sent.verb === verb && repairs.includes(name);
     const earlier = all.find((one) => {
       if (one.machine !== sent.machine || one.at < failedAt || one.boot >= sent.boot || !isAsStrong(one)) return false;
-      if (except("late-gpu-fault", one.at < failedAt + 5 * minuteMs || !wasKnown(one.at))) return false;
-      return !except("unfinished-attempt", one.verb === "power-on" && runs.get(one.run)?.cancelled !== undefined);
+      return !except("late-gpu-fault", one.at < failedAt + 5 * minuteMs || !wasKnown(one.at));
     });
     return earlier && `${sent.verb} reaches ${sent.machine}, which got ${earlier.verb} for the same fault ${ago(sent.at - earlier.at)} ago`;
   },

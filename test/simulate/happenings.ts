@@ -2,6 +2,7 @@ import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
 import { onBadDays } from "./bad-days.ts";
 import { whenRefused } from "./budgets.ts";
+import { cancellations } from "./cancellations.ts";
 import { onDemand } from "./demand.ts";
 import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
@@ -63,6 +64,7 @@ const kinds = {
   ...inGpus,
   ...atTheConsole,
   ...byThemselves,
+  ...cancellations,
   ...forFastPaths,
   ...inSickness,
   ...onBadDays,

@@ -270,10 +270,7 @@ export function createMainsJudge({ observed, world }: Site) {
       if (!facts.bmc || !bmc.silent || !bmc.broken) return void tried.delete(machine);
       if (verb === "mains-on" && !bmcRuns() && !tried.has(machine)) tried.set(machine, run);
       const earlier = tried.get(machine);
-      // A run that a person or a faulty outlet has ended did not have its try.
-      const { cancelled, ok, reason = "" } = observed.runs.get(earlier ?? "") ?? {};
-      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs manual work on site"));
-      return verb === "mains-off" && earlier !== undefined && earlier !== run && !observed.except("unfinished-attempt", !hadItsTry)
+      return verb === "mains-off" && earlier !== undefined && earlier !== run
         ? `the mains of ${machine} are cut again for the same silence`
         : undefined;
     },

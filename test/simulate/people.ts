@@ -87,6 +87,7 @@ const holdOf = ({ machine }: Happening) => ({ scope: "machine", name: machine })
 export const byPeople = {
   off: order(2, powerOffRequested.type, "lightsout power off %"),
   "off --hard": order(2, powerOffRequested.type, "lightsout power off % --hard", () => ({ hard: true })),
+  "off --fence": order(0, powerOffRequested.type, "lightsout power off % --fence", () => ({ hard: true, fence: true })),
   on: order(4, powerOnRequested.type, "lightsout power on %"),
   cycle: order(3, powerCycle.type, "lightsout power cycle %"),
   "cycle --hard": order(3, powerCycle.type, "lightsout power cycle % --hard", () => ({ hard: true })),

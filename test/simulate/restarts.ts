@@ -1,4 +1,3 @@
-import { isRecovery } from "#events";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import type { Kind } from "./happenings.ts";
 import { type requestInvariants, takesAway } from "./invariants.ts";
@@ -27,18 +26,15 @@ const wayOf = (nth: number) => (nth % 2 === 0 ? "firmware" : "kexec");
 export const byThemselves = {
   "panics and restarts": {
     weight: 1,
-    async happen({ observed, unfinished, world }, { machine, nth }) {
+    happen({ observed, world }, { machine, nth }) {
       const box = world.machine(machine);
       if (!box.isReady()) return;
       const at = observed.now();
       const bootMs = (usualMs.get(box) ?? 0) / (wayOf(nth) === "kexec" ? 2 : 1);
-      // If it has only just returned, Lightsout may not have seen that, and still count from the loss before.
-      const isFirstLoss = at - (observed.lastFaultAt.get(machine) ?? Number.NEGATIVE_INFINITY) > 60_000 && world.api.reachable;
       observed.failed(machine);
       box.panic(panicMs, wayOf(nth));
-      const isRecovered = (await unfinished()).some(({ event, key }) => key === machine && isRecovery(event.type));
       const isOptedIn = box.facts.cutRestarting && wayOf(nth) === "firmware";
-      if (observed.except("second-failure", !isFirstLoss || isRecovered) || observed.except("cut-restarting", isOptedIn)) return;
+      if (observed.except("cut-restarting", isOptedIn)) return;
       restarts.set(box, { at, until: at + panicMs + bootMs + box.host.readyMs });
     },
     tell: ({ machine, nth }) => `the kernel of ${machine} panics, and it restarts by itself (${wayOf(nth)})`,

@@ -128,10 +128,13 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   };
 }
 
-function readinessOf(pod: unknown): Pick<PodView, "ready" | "started"> {
+function readinessOf(pod: unknown): Pick<PodView, "ready" | "started" | "wasReady"> {
   const starts = items(field(pod, "status", "containerStatuses")).map((one) => textAt(one, "state", "running", "startedAt"));
   const started = starts.sort().at(-1);
-  return isReady(pod) ? { ready: true, ...(started && { started }) } : {};
+  if (isReady(pod)) return { ready: true, ...(started && { started }) };
+  // For the pods of a silent Node, Kubernetes changes only the condition Ready.
+  const containers = items(field(pod, "status", "conditions")).find((one) => field(one, "type") === "ContainersReady");
+  return field(containers, "status") === "True" ? { wasReady: true, ...(started && { started }) } : {};
 }
 
 const hostname = "kubernetes.io/hostname";

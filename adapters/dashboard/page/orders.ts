@@ -39,6 +39,7 @@ const lasts = (otherwise: string): Field => ({ name: "for", label: "Duration", h
 const readyAt: Field = { name: "at", label: "Ready at (default: now)", type: "datetime-local" };
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
 const hard = flag("hard", "Force off without a graceful shutdown");
+const fence = flag("fence", "Force off, and release its pods and volumes");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
 const forcing = [flag("gentle", "Skip the forced power-off"), flag("forceOff", "Force off even a control plane or storage node")];
 /** The version of Talos that an upgrade goes to. */
@@ -105,7 +106,7 @@ export const orders = {
     confirm,
   ),
   cycle: run("Power-cycle", "Stops the machine’s workloads and restarts it.", "power-cycle", "off", hard, confirm),
-  off: run("Power off", "The machine stays off until you power it on.", "power-off-requested", "off", hard, confirm),
+  off: run("Power off", "The machine stays off until you power it on.", "power-off-requested", "off", hard, fence, confirm),
   on: run("Power on", "Returns the machine to service.", "power-on-requested", "on", confirm),
   wake: {
     ...run("Wake", "It sleeps again when it is idle.", "wake-requested", "on", lasts("until it is idle, or 1h from a set time"), readyAt),

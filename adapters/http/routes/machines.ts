@@ -9,6 +9,7 @@ const power = z
   .strictObject({
     action: z.enum(["on", "off", "cycle"]),
     hard: z.boolean().optional().describe("forces the power off instead of shutting down the operating system"),
+    fence: z.boolean().optional().describe("only with off: forces the power off, and releases the machine's pods and volumes"),
     reason: z.string().optional(),
     confirm: z
       .string()
@@ -24,7 +25,12 @@ const power = z
     path: ["hard"],
     message: "hard does not apply to powering on: leave it out",
   })
+  .refine(({ action, fence }) => action === "off" || fence === undefined, {
+    path: ["fence"],
+    message: "fence applies only to powering off: leave it out",
+  })
   .meta({
+    dependentSchemas: { fence: { properties: { action: { const: "off" } } } },
     not: {
       properties: { action: { const: "on" } },
       required: ["action"],

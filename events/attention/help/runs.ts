@@ -90,6 +90,14 @@ export const runHelp = {
       ),
     ],
   },
+  running: {
+    meaning: "The machine is meant to be off, but it is running. Its Node stays cordoned, and it would not be recovered.",
+    causes: "Someone pressed its power button after a power off or retire command, or it started when power was restored.",
+    steps: [
+      step("Verify it and return it to service", "lightsout power on <machine>"),
+      step("Or shut it down again", "lightsout power off <machine>"),
+    ],
+  },
   taint: {
     meaning: "The Node is Ready but has the out-of-service taint, so Kubernetes evicts its pods.",
     causes: "An operator or another tool set the taint during an outage, and did not remove it.",

@@ -7,6 +7,7 @@ import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
 import { isChronic, signsSince } from "./diagnosis-history.ts";
 import type { Rule, RuleMatch } from "./diagnosis-rule.ts";
 import { isLongDown } from "./diagnosis-signs.ts";
+import { withFence } from "./fence-advice.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 
 /** A trouble lasts when the machine has not served for this long, counted at the earliest from its last boot and its newest sign. */
@@ -50,6 +51,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   };
   // Whether an attempt has helped is known only when its run has ended.
   const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
+  const next = (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms);
   return {
     code,
     ...(subject !== undefined && { subject }),
@@ -59,7 +61,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
     lasting,
     evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
-    next: (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms),
+    next: withFence({ ...state, code, lasting, next, subject }, symptoms),
     ...state,
   };
 }

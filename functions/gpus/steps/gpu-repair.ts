@@ -5,6 +5,7 @@ import { returnRepaired } from "../../fragments/checks.ts";
 import { agreeToCut, type PowerCutPorts } from "../../fragments/mains.ts";
 import { uncordon } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
+import type { Agents } from "../../rules/journals.ts";
 import { allowedLevels, type RestartLevel } from "../../rules/ladder.ts";
 import { type Reporting, writeReport } from "../report.ts";
 import { type GpuDecision, nextStep } from "../rules/gpu-repair.ts";
@@ -23,6 +24,7 @@ type Repairing = Reporting & Pick<Ports, "policy" | "talos">;
 /** One run that repairs the GPUs of a machine. */
 interface Repair extends GpuFaults {
   readonly machine: string;
+  readonly agents: Agents;
   /** A person has ordered it, so even a GPU that fails often is repaired. */
   readonly isOrdered: boolean;
 }
@@ -116,7 +118,7 @@ export async function prove(repair: Repair, before: State, bootId: string | null
 }
 
 /** Finishes a repair according to its last state, and returns a summary. Throws if the GPUs are not fit for work. */
-export async function conclude({ machine, soak }: Repair, state: State, step: Step, ports: Repairing): Promise<string> {
+export async function conclude({ agents, machine, soak }: Repair, state: State, step: Step, ports: Repairing): Promise<string> {
   const { faults, gpus, isDown, next, why } = state;
   const hint = `To get a report for the vendor: lightsout gpus report ${machine}`;
   if (isDown) {
@@ -133,7 +135,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
   if (next === "repaired") await step.run("end its faults", () => ports.gpus.end(machine, faults, { how: "repaired", why: proven }));
   if (next === "repaired" || next === "nothing") await allowGpuPods(machine, step, ports);
   if (next === "stay-aside") await endGpuMark(step);
-  await (next === "repaired" ? returnRepaired : uncordon)(machine, step, ports);
+  await (next === "repaired" ? returnRepaired(machine, agents, step, ports) : uncordon(machine, step, ports));
   if (next === "nothing" || next === "stay-aside") return why;
   // Another GPU has failed, or somebody has restarted the machine. That takes a run of its own, with its own use of the budget.
   if (next !== "repaired") return `New GPU pods are blocked until the next repair: ${why}`;

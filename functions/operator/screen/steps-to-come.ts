@@ -85,6 +85,7 @@ interface Run {
   readonly bootsImage: boolean;
   readonly order: {
     readonly hard?: boolean;
+    readonly fence?: boolean;
     readonly drain?: boolean;
     readonly reboot?: boolean;
     readonly cycleIfHung?: boolean;
@@ -171,7 +172,8 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (journal.some((entry) => entry.is === "asked" && entry.step === listDisksStep))
     return [...actsOf(run, (verb) => verb === "boot-once" || verb === "power-on"), look("List its disks")];
   if (id === "check") return ofCheck(run);
-  if (id === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
+  if (id === "late-return" || id === "untaint")
+    return [act("Remove its out-of-service taint, if needed"), ...(id === "untaint" ? [] : lastSteps(run))];
   if (id === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : ofSeveral(run);
   const cordons = spec.acts.includes("cordon");
@@ -226,7 +228,7 @@ function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boo
 }
 
 function outOfService({ id, journal, order, spec }: Run): StepToCome[] {
-  const drains = id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
+  const drains = id === "sleep" ? order.drain : !order.hard && (id === "power-off" || !spec.acts.includes("taint-out-of-service"));
   const hasDrained = lastDisruption(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   return [
     ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon, "cordon")]),
@@ -350,6 +352,7 @@ function needlessActs({ id, journal, member, order, spec }: Run): ActVerb[] {
   const probed = probeIn(journal);
   if (probed && !fieldsOf(probed.result).isReachable) needless.push("power-off");
   if (order.hard === false) needless.push("force-off");
+  if (id === "power-off" && !order.fence) needless.push("taint-out-of-service");
   const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(id);
   if (isOnByThen && !spec.acts.some((verb) => offVerbs.includes(verb))) needless.push("power-on");
   return needless;

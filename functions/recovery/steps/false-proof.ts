@@ -7,7 +7,7 @@ import { createOldBootTest } from "../rules/evidence.ts";
 
 const outlived = "it still runs in the boot that was proven off";
 
-/** The same steps, but every wait of a tainted machine fails the run if the kubelet of its old boot reports again. */
+/** The same steps, but every wait after the taint fails the run if the kubelet of its old boot reports again. */
 export function unlessProofWasFalse(
   machine: string,
   bootId: string | null,
@@ -15,8 +15,10 @@ export function unlessProofWasFalse(
   ports: Pick<Ports, "inventory" | "cluster" | "history">,
 ): Step {
   const stillRuns = createOldBootTest();
+  /** The taint is removed at once from a machine that reads On. */
+  let wasTainted = false;
   const hasOutlived = async (signal: AbortSignal): Promise<boolean> => {
-    const node = bootId && step.left("out-of-service-taint") ? await nodeIfReachable(machine, ports, signal) : undefined;
+    const node = bootId && (wasTainted || step.left("out-of-service-taint")) ? await nodeIfReachable(machine, ports, signal) : undefined;
     return node?.bootID === bootId && stillRuns(node);
   };
   const fail = async (): Promise<never> => {
@@ -32,6 +34,11 @@ export function unlessProofWasFalse(
   };
   return {
     ...step,
+    async act(name, act, options) {
+      const outcome = await step.act(name, act, options);
+      wasTainted ||= act.verb === "taint-out-of-service" && outcome.result !== "left-undone";
+      return outcome;
+    },
     async until<Result extends StepResult>(...[name, probe, options]: Parameters<typeof step.until<Result>>) {
       const found = await step.until<Result | typeof outlived>(
         name,

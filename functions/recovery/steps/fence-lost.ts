@@ -2,10 +2,12 @@ import { DeniedError, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { fence } from "../../fragments/fence.ts";
 import type { PowerCutPorts } from "../../fragments/mains.ts";
+import { restoreMains } from "../../fragments/outlets.ts";
+import { StartedWhileFencedError } from "../../fragments/release-storage.ts";
 import { uncordon, untaint } from "../../fragments/service.ts";
 import { askBmc, whatAnswersOn } from "../../probes/mains.ts";
 
-/** `cut`: this run has cut its power. `found-off`: it was off, and may be switched on. `started`: somebody else has switched it on since. */
+/** `cut`: this run has cut its power. `found-off`: it was off, and may be switched on. `started`: it has come on since, without this run. */
 type Fenced = { readonly is: "cut" | "found-off" | "started"; readonly isRevival: boolean };
 
 /**
@@ -49,7 +51,9 @@ export async function fenceLost(
       await step.run("check whether it runs although its BMC reads Off", async (signal) => {
         if ((await whatAnswersOn(machine, ports, signal)) && (await bmcReadsOff(machine, ports, signal))) await evidence?.disprove(machine);
       });
-    throw error;
+    if (!(error instanceof StartedWhileFencedError)) throw error;
+    if (step.left("no-mains")) await restoreMains(machine, step, ports);
+    return { is: "started", isRevival: false };
   }
 }
 

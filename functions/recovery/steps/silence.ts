@@ -4,6 +4,7 @@ import { answerOrReason, confirmLost, type LossEvidence, type ProbePorts } from 
 import { chanceToReturn, nothingAnswers } from "../../rules/journals.ts";
 import { shutdownMs } from "../rules/patience.ts";
 import { hindranceOfDiagnosis } from "../rules/preconditions.ts";
+import { noteSilence, type SilentSince, unseenLife } from "./unseen-life.ts";
 
 type Waiting = ProbePorts & Pick<Ports, "diagnoses" | "history">;
 type Look = (signal: AbortSignal) => Promise<LossEvidence>;
@@ -15,7 +16,7 @@ const every = "15s";
 const justOpenedMs = 30_000;
 
 /** A confirmed loss. With `early`, evidence has ended a patience that would have lasted until `patientUntil`. */
-export type Loss = Pick<LossEvidence, "early" | "isReachable"> & { readonly patientUntil: number };
+export type Loss = Pick<LossEvidence, "early" | "isReachable"> & { readonly patientUntil: number; readonly silence: SilentSince };
 
 /**
  * Waits until a machine has been silent for its whole patience, evidence shows that waiting is useless, or it has come back. Every sign of
@@ -36,12 +37,13 @@ export async function verifyLoss(
   for (let chance = 1; ; chance += 1) {
     const named = (name: string) => (chance === 1 ? name : `${name} (${chance})`);
     const isLast = chance >= chances;
-    const wait = await step.read(named("how long it may take to return"), () => timeToReturn(machine, hasAnswered, ports));
+    const wait = await step.read(named("how long it may take to return"), (signal) => timeToReturn(machine, hasAnswered, ports, signal));
     const look: Look = async (signal) => {
       const { early, ...found } = await confirmLost(machine, ports, signal, incident !== undefined);
       return unlessMisconfigured(machine, early && !isFallback ? { ...found, early } : found, ports);
     };
-    const watch = createWatch(machine, wait.isMissed || incident !== undefined, look, ports);
+    const unseen = async (signal: AbortSignal) => (isLast ? undefined : unseenLife(machine, wait.silence, step.self, ports, signal));
+    const watch = createWatch(machine, wait.isMissed || incident !== undefined, { look, unseen }, ports);
     const { verdictInMs = 0 } = wait;
     if (verdictInMs > 0) await untilVerdict(machine, named(`${chanceToReturn} before an early cut`), verdictInMs, step, ports);
     const options = {
@@ -61,7 +63,7 @@ export async function verifyLoss(
     const isOver = !news || (isLast && !news.early);
     const { early, ...late } = found;
     if (found.is !== "alive" && (isOver || early))
-      return { ...(isOver ? late : found), patientUntil: wait.until ?? Number.POSITIVE_INFINITY };
+      return { ...(isOver ? late : found), patientUntil: wait.until ?? Number.POSITIVE_INFINITY, silence: wait.silence };
     hasAnswered = true;
   }
 }
@@ -79,7 +81,9 @@ async function unlessMisconfigured(machine: string, found: LossEvidence, { diagn
 }
 
 /** What is left of the machine's patience, and whether Lightsout misses the machine. */
-async function timeToReturn(machine: string, hasAnswered: boolean, { history, inventory }: Waiting) {
+async function timeToReturn(machine: string, hasAnswered: boolean, ports: Waiting, signal: AbortSignal) {
+  const { history, inventory } = ports;
+  const noted = await noteSilence(machine, ports, signal);
   const [isLearned, silence] = await Promise.all([inventory.learnPatience?.(machine), history.silence?.(machine)]);
   const patienceMs = milliseconds(inventory.patience(machine)) + (isLearned && silence?.isAnnounced ? shutdownMs : 0);
   // Both times are from the clock of the worker that opened the incident, which may differ from ours.
@@ -94,13 +98,16 @@ async function timeToReturn(machine: string, hasAnswered: boolean, { history, in
     leftMs,
     ...(suspect && { until: history.now() + leftMs }),
     isMissed: silence !== undefined,
+    silence: noted,
     // A timer may fire a moment early.
     ...(isSooner && { verdictInMs: verdictInMs + 50 }),
   };
 }
 
+type Probes = { readonly look: Look; readonly unseen: (signal: AbortSignal) => Promise<string | undefined> };
+
 /** The probes of one chance to return. They remember what they saw last. */
-function createWatch(machine: string, isMissed: boolean, look: Look, ports: ProbePorts) {
+function createWatch(machine: string, isMissed: boolean, { look, unseen }: Probes, ports: ProbePorts) {
   let last: LossEvidence | undefined;
   let mark: string | undefined;
   let wasReady = false;
@@ -110,6 +117,8 @@ function createWatch(machine: string, isMissed: boolean, look: Look, ports: Prob
   const lookForStart: Look = async (signal) => {
     const found = await look(signal);
     if (found.early) return found;
+    const why = wasReady || found.is === "alive" ? undefined : await unseen(signal);
+    if (why !== undefined) return { is: "alive", why };
     const now = await markOf(machine, found, ports, signal);
     const hasStarted = now?.isOn && ((mark !== undefined && now.mark !== mark) || (!hadRestarted && hasRestarted()));
     mark = now?.mark ?? mark;

@@ -10,7 +10,7 @@ import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
 import { readBootMarker } from "../../probes/boot-marker.ts";
 import { answerOrReason, bootTimeout } from "../../probes/lost.ts";
 import { readTalosHealth } from "../../probes/talos-health.ts";
-import { readySteps } from "../../rules/journals.ts";
+import { type Agents, readySteps } from "../../rules/journals.ts";
 import { isTalosSick } from "../../rules/talos-health.ts";
 import {
   attemptsFor,
@@ -158,10 +158,10 @@ const decisionText = (found: Sickness | null): string =>
   !found ? "nothing is wrong with it" : `${found.course.is === "try" ? levelText(found.course) : "nothing"} (${found.why})`;
 
 /** Lets the machine take pods again, and returns a summary. */
-export async function finishRepaired(machine: string, message: string, step: Step, ports: DiagnosisPorts): Promise<string> {
+export async function finishRepaired(machine: string, agents: Agents, message: string, step: Step, ports: DiagnosisPorts): Promise<string> {
   await untaint(machine, step, ports);
   await requireTalosRunning(machine, step, ports);
-  await returnRepaired(machine, step, ports);
+  await returnRepaired(machine, agents, step, ports);
   await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRepaired", message, type: "Normal" }));
   return message;
 }
@@ -169,6 +169,7 @@ export async function finishRepaired(machine: string, message: string, step: Ste
 /** Ends the repair of a machine that serves without the proof of a level. */
 export async function finishHealthy(
   machine: string,
+  agents: Agents,
   found: Sickness | null,
   hasTried: boolean,
   step: Step,
@@ -176,7 +177,7 @@ export async function finishHealthy(
 ): Promise<string> {
   await untaint(machine, step, ports);
   if (hasTried) await requireTalosRunning(machine, step, ports);
-  await (hasTried ? returnRepaired : uncordon)(machine, step, ports);
+  await (hasTried ? returnRepaired(machine, agents, step, ports) : uncordon(machine, step, ports));
   if (!hasTried) step.endsAs("needless");
   if (found) return `it has been healthy since ${found.tried}`;
   return hasTried ? "it is healthy again" : "nothing is wrong with it, so there is nothing to repair";

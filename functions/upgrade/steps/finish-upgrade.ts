@@ -5,9 +5,9 @@ import { hasFailed, lastInstaller } from "../../fragments/installer.ts";
 import { powerOn, stayOff } from "../../fragments/power.ts";
 import { untaint } from "../../fragments/service.ts";
 import { planUpgrade } from "../../fragments/system-question.ts";
-import { agentsIn, agentsInWords, agentsOn } from "../../fragments/takes-pods.ts";
+import { agentsInWords, agentsOn } from "../../fragments/takes-pods.ts";
 import { runningNow } from "../../fragments/talos.ts";
-import { bootIdIn } from "../../rules/journals.ts";
+import { agentsIn, bootIdIn } from "../../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 import { requireServing, runsTarget } from "./upgrade.ts";
 

@@ -101,7 +101,8 @@ test("maintenance mode is never answered with a wipe", async () => {
   site.box("w").hang();
   site.box("w").answers = () => "maintenance";
   await site.pass(9);
-  expect(await site.entries()).toMatchObject([{ id: "sick/maintenance-mode", ...byHand("system disk"), commands: ["lightsout why w"] }]);
+  const commands = ["lightsout why w", "lightsout power off w --fence"];
+  expect(await site.entries()).toMatchObject([{ id: "sick/maintenance-mode", ...byHand("system disk"), commands }]);
 });
 
 test("an expired talosconfig is named where it hides the cause", async () => {

@@ -182,6 +182,16 @@ export const stories = {
     order: ["node-returned-late", { recovery: "earlier", bootBefore: "earlier", systemBefore: null, machine }],
     done: isServing,
   },
+  untaint: {
+    machines: rack(),
+    async prepare({ worker, world }) {
+      box(world).node.taintedAt = 0;
+      const obligations = [{ kind: "out-of-service-taint", machine, undo: "" } as const];
+      await worker.runtime.ledger.change(machine, (entry) => ({ ...entry, left: { run: "earlier", obligations } }));
+    },
+    order: ["fenced-node-booted", { bootBefore: "earlier", machine }],
+    done: isServing,
+  },
   "gpu-release": {
     machines: gpus,
     prepare: (stage) => failGpu(stage, "reboot"),

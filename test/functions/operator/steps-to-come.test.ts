@@ -72,6 +72,7 @@ const stories: Record<string, readonly Story[]> = {
     { box: { firmware: [{ bios }] }, prepare: ({ ports, world }) => Object.assign(ports.childRuns, approvedChildRuns(equip(world))) },
   ],
   "late-return": [{ data: { recovery: "earlier", bootBefore: "earlier", systemBefore: null } }],
+  untaint: [{ data: { bootBefore: "earlier" } }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },
@@ -86,7 +87,7 @@ const stories: Record<string, readonly Story[]> = {
   "gpu-dismiss": [{ box: withGpus, prepare: failGpu }],
   "reboot-request": [{ watch: true, box: withGpus, prepare: (rig) => Object.assign(boxOf(rig).node.labels, { [label]: "requested" }) }],
   "power-on": [{ prepare: after("power-off") }, asleep],
-  "power-off": [{}, { data: { hard: true } }],
+  "power-off": [{}, { data: { hard: true } }, { data: { fence: true } }],
   "power-cycle": [{}, { data: { hard: true } }, { box: { withoutBmc: true, outlets: 1 } }],
   "machine-reboot": [{}],
   drill: [{ data: { now: true } }, { data: { now: true }, ...asleep }],

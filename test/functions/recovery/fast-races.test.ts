@@ -16,6 +16,15 @@ test.each([24, 27, 30, 33, 36])(
   },
 );
 
+test.each([34, 38])("a machine that starts by itself during the detach, %i s after its power loss, serves again", async (seconds) => {
+  const { box, cuts, pass, rig } = await fastSite({ post: 60 });
+  box.press("off");
+  box.press("on", seconds * 1000);
+  await pass(300);
+  expect([cuts(), box.did.taint, box.node.taintedAt, box.node.unschedulable]).toEqual([0, 1, undefined, false]);
+  expect((await rig.runtime.ledger.of(name)).quarantine).toBeUndefined();
+});
+
 test.each([28, 30, 32])("a kubelet that returns after %i s, just before the taint, keeps its pods", async (seconds) => {
   const { box, pass, rig } = await fastSite();
   box.bmc.reads = off;

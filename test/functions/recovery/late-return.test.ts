@@ -2,8 +2,10 @@ import { expect, test } from "vitest";
 import lateReturn from "#functions/late-return.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
 import { findFalseProofs } from "#functions/recovery/false-proofs.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import untaint from "#functions/untaint.ts";
 import { serves } from "../mains-site.ts";
 import { type Rig, startRig } from "../rig.ts";
 
@@ -12,7 +14,8 @@ const minutes = 60_000;
 
 async function start() {
   const machines = ["gpu-01", { name: machine, gpus: 2 }, "gpu-03"];
-  const rig = await startRig({ machines, functions: [nodeLost, lateReturn, powerCycle], watch: ["recovery", "late-returns"] });
+  const functions = [nodeLost, lateReturn, untaint, powerCycle, powerOff];
+  const rig = await startRig({ machines, functions, watch: ["recovery", "late-returns"] });
   const box = rig.world.machine(machine);
   box.pods = [{ name: "db-0", owner: "StatefulSet/db" }];
   box.volumes = ["pvc-1"];
@@ -73,18 +76,25 @@ const obstacles: Record<string, Obstacle> = {
     await rig.say("hold-requested", { scope: "machine", name: machine, reason: "cable" });
     return () => rig.say("hold-released", { scope: "machine", name: machine });
   },
+  "it has an unfinished update": async (_, { ports: { restrictions } }) => {
+    await restrictions.flashes?.change(machine, (record) => ({ ...record, boot: { name: "BIOS", since: 0 } }));
+    return () => restrictions.flashes?.change(machine, () => ({ machine }));
+  },
   "its trust is observe": async (_, { runtime: { settings } }) => {
     await settings.setTrust("machine", machine, "observe", "alice");
     return () => settings.setTrust("machine", machine, "auto", "alice");
   },
 };
 
+/** These keep only the cordon. */
+const keepsNoTaint = ["Node gpu-02 is annotated", "it is held by alice", "it has an unfinished update"];
+
 test.each(Object.entries(obstacles))("it stays out of service while %s, and its quarantine says so", async (why, obstacle) => {
   const { box, plugIn, reason, rig } = await timedOut();
   const remove = await obstacle(box, rig);
   await plugIn();
   expect(await reason()).toContain(`it is back after its recovery timed out, but ${why}`);
-  expect(box.did).toMatchObject({ untaint: 0, uncordon: 0 });
+  expect(box.did).toMatchObject({ untaint: keepsNoTaint.includes(why) ? 1 : 0, uncordon: 0 });
   const falseProofs = await findFalseProofs(rig.runtime, rig.ports.inventory)();
   expect(falseProofs).toHaveLength(why === "its boot id has not changed" ? 1 : 0);
   await remove();
@@ -149,4 +159,56 @@ test("the quarantine of another kind of run stays", async () => {
   expect(await rig.ended(run)).toBe("failed");
   await plugIn();
   expect([await attempts(), await reason()]).toEqual([[], expect.stringContaining("power-cycle ended with status failed")]);
+});
+
+test.each(["cordon", "taint"] as const)("a machine that returns after its recovery was cancelled at its %s serves again", async (mark) => {
+  const { box, plugIn, rig } = await start();
+  box.host.volumesStuck = true;
+  const { cordon } = rig.ports.cluster;
+  rig.ports.cluster.cordon = async (...given) => {
+    const whose = await cordon(...given);
+    if (mark === "cordon") rig.stopFile = "STOP";
+    return whose;
+  };
+  box.isolate();
+  await rig.until(`it has the ${mark}`, () => (mark === "cordon" ? rig.stopFile : box.did.taint));
+  const run = (await rig.runsOf(machine))[0]?.run ?? "";
+  await rig.say("run-cancel-requested", { run });
+  expect([await rig.ended(run), box.node.unschedulable]).toEqual(["cancelled", true]);
+  rig.stopFile = undefined;
+  box.volumes = [];
+  if (mark === "taint") box.press("on");
+  await plugIn();
+  expect([serves(box), box.did.off]).toEqual([true, mark === "taint" ? 1 : 0]);
+});
+
+test.each(["power-off-requested", "node-retired"])("after %s, a fenced machine that is started loses only its taint", async (type) => {
+  const { box, rig } = await start();
+  box.press("off");
+  await rig.until("it is tainted", () => box.did.taint);
+  await rig.clock.sleep(minutes);
+  await rig.say(type, { machine });
+  await rig.clock.sleep(5 * minutes);
+  expect(box.node.taintedAt).toBeDefined();
+  await rig.say("freeze-requested", { reason: "audit" });
+  box.press("on");
+  await rig.clock.sleep(5 * minutes);
+  expect(box.node.taintedAt).toBeDefined();
+  await rig.say("freeze-released", {});
+  await rig.clock.sleep(2 * minutes);
+  expect([box.node.taintedAt, box.node.unschedulable]).toEqual([undefined, true]);
+});
+
+test("a cordon that a recovery has only inherited stays", async () => {
+  const { attempts, box, plugIn, reason, rig } = await start();
+  box.pods = [{ name: "db-0", owner: "StatefulSet/db", blockedBy: "db" }];
+  const run = await rig.say("power-cycle", { machine });
+  await rig.until("it is cordoned", () => box.did.cordon);
+  await rig.say("run-cancel-requested", { run });
+  await rig.ended(run);
+  box.isolate();
+  await rig.until("it is quarantined", reason);
+  await plugIn();
+  expect([await attempts(), box.node.taintedAt, box.node.unschedulable]).toEqual([[], undefined, true]);
+  expect(await reason()).toContain("power-cycle has cordoned it");
 });

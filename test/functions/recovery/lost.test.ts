@@ -395,7 +395,7 @@ test("a machine without a BMC is not cordoned, because it cannot be recovered: a
   expect(await rig.runtime.incidents.of("gpu-02")).toMatchObject({ last: { why: expect.stringContaining("it has no BMC") } });
 });
 
-test("a machine that is switched on while it is tainted: the taint is removed and the machine is quarantined", async () => {
+test("a machine that is switched on while it is tainted: the taint is removed and the new boot is verified", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];
@@ -403,11 +403,11 @@ test("a machine that is switched on while it is tainted: the taint is removed an
   const run = await lost(rig);
   await rig.until("it is tainted", () => box.did.taint === 1);
   box.press("on", 20_000);
-  expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("somebody else is controlling its power");
-  expect(box.node.taintedAt).toBeUndefined();
+  expect(await rig.ended(run)).toBe("ok");
+  expect((await rig.lines(run)).join("\n")).toContain("take the taint back at once");
+  expect([box.node.taintedAt, box.node.unschedulable]).toEqual([undefined, false]);
   expect(box.writes.map((write) => write.verb)).toEqual(["force-off"]);
-  expect((await rig.runtime.ledger.of("gpu-02")).quarantine).toBeDefined();
+  expect((await rig.runtime.ledger.of("gpu-02")).quarantine).toBeUndefined();
 });
 
 test("a BMC that reports off while the kubelet answers belongs to another machine: nothing is tainted", async () => {

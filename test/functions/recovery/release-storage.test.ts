@@ -44,7 +44,7 @@ describe("after the taint", () => {
         else vi.spyOn(rig.ports.os, "signsOfLife").mockResolvedValue([{ service: "kubelet", answered: true, seen: "connected" }]);
         return remove(...given);
       });
-      expect(await rig.ended(await lost(rig))).toBe("failed");
+      expect(await rig.ended(await lost(rig))).toBe(what === "is switched on" ? "ok" : "failed");
       expect([box.pods.length, box.did.taint, box.node.taintedAt]).toEqual([1, 1, undefined]);
     },
   );

@@ -169,7 +169,9 @@ describe("by itself", () => {
     await pass(60);
     expect(done()).toEqual({ restarts: ["kubelet"], reboots: 0, off: 1, taints: 1 });
     const all = await entries();
-    expect(all.map(({ hands }) => hands)).toEqual(["A restart of kubelet and a power cycle did not help. Read the log of its kubelet"]);
+    expect(all.map(({ hands }) => hands)).toEqual([
+      "A restart of kubelet and a power cycle did not help. Read the log of its kubelet. To release its pods and leave it off: lightsout power off w-01 --fence",
+    ]);
     expect(all.flatMap(({ commands }) => commands).join()).not.toMatch(/repair|cycle|recover|restart/);
     expect(await rig.ended(await order())).toBe("refused");
     box.sickness.mend();

@@ -151,3 +151,17 @@ test("huge pods are read in smaller pages and do not block other reads", async (
   expect((await cluster.pods("w1")).map(({ name }) => name)).toEqual(["train-0"]);
   expect(asked).toEqual(["500", "50"]);
 });
+
+test.each([
+  ["True", "True", { ready: true }],
+  ["False", "True", { wasReady: true }],
+  ["False", "False", {}],
+])("the pod of a DaemonSet with Ready=%s and ContainersReady=%s reads %j", (isReady, containers, expected) => {
+  const metadata = { name: "a", namespace: "b", ownerReferences: [{ controller: true, kind: "DaemonSet", name: "a" }] };
+  const conditions = [
+    { type: "Ready", status: isReady },
+    { type: "ContainersReady", status: containers },
+  ];
+  const { ready, wasReady } = podRead({ metadata, status: { conditions } }, new Set()) ?? {};
+  expect({ ready, wasReady }).toEqual(expected);
+});

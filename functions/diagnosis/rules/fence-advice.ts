@@ -1,0 +1,28 @@
+// When to offer `power off --fence`: pods cannot terminate on the machine, and no restart helps.
+import type { Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
+import { commandText, fenceCommand } from "#events";
+import { cannotBeCut } from "../../rules/ways.ts";
+import type { Symptoms } from "./diagnosis-facts.ts";
+
+type Finding = Pick<Diagnosis, "code" | "lasting" | "next" | "podsCanEnd" | "remedy"> & { readonly subject?: string | undefined };
+
+/** With these causes the machine may be serving, or has to stay on for its correction. */
+const staysOn: readonly DiagnosisCode[] = ["node-renamed", "address-changed", "talosconfig-expired", "configuration-failed"];
+const installerStages: readonly (string | undefined)[] = ["installing", "upgrading", "resetting"];
+
+/** Whether the command would help, and be accepted. */
+export function offersFence(
+  { code, lasting, next, podsCanEnd, remedy, subject }: Finding,
+  { barred, machine, node }: Pick<Symptoms, "barred" | "machine" | "node">,
+): boolean {
+  if (podsCanEnd || !remedy || !lasting || next.action || barred || !node || node.outOfService) return false;
+  const canBeCut = (machine.bmc ?? machine.mains) !== undefined && !cannotBeCut(machine);
+  return canBeCut && !machine.carriesLightsout && !staysOn.includes(code) && !installerStages.includes(subject);
+}
+
+/** The next step of a finding, with the offer if it applies. */
+export function withFence(finding: Finding, symptoms: Symptoms): NextStep {
+  if (!offersFence(finding, symptoms)) return finding.next;
+  const command = commandText(fenceCommand(symptoms.machine.name));
+  return { hands: `${finding.next.hands}. To release its pods and leave it off: ${command}` };
+}
