@@ -1,3 +1,4 @@
+import { controlPlaneLost } from "./catalogue/cluster.ts";
 import { nodeLost, recoveryRequested } from "./catalogue/node.ts";
 import { stableId } from "./define-event.ts";
 import type { RunStatus } from "./journal.ts";
@@ -77,7 +78,8 @@ export interface Incidents {
 }
 
 /** Whether runs of this event type recover a lost machine, either automatically or on a person's order. */
-export const isRecovery = (type: string): boolean => type === nodeLost.type || type === recoveryRequested.type;
+export const isRecovery = (type: string): boolean =>
+  type === nodeLost.type || type === recoveryRequested.type || type === controlPlaneLost.type;
 
 /** The id of an incident's event in one round. */
 export const incidentEventId = (incident: Incident): string => stableId("incident", incident.machine, incident.id, incident.round);

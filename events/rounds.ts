@@ -1,3 +1,4 @@
+import { controlPlaneLost } from "./catalogue/cluster.ts";
 import { nodeLost } from "./catalogue/node.ts";
 import { type Controller, type ControllerContext, type Round, runController } from "./controller.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
@@ -103,7 +104,8 @@ const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
  * as long as nothing was done to the machine.
  */
 export function roundsController(runtime: RuntimeContext, runs: Runs): Controller {
-  const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
+  // When quorum is back, `control-plane-lost` leaves its machine to the next round.
+  const recovery = runtime.specs.filter(({ on }) => isBuiltinThat(isRecovery, on) && on !== controlPlaneLost).map((spec) => spec.id);
   const watch = async ({ track }: ControllerContext): Promise<Stop> => {
     const check = (which: Selection = {}): Promise<unknown> => track("event", () => nextRounds(runtime, runs, which));
     // A command for many machines sends an event for each.

@@ -81,6 +81,8 @@ export interface Talos {
   services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
   /** Needs no API server. Empty on a worker, and while the kubelet does not run. */
   staticPods?(signal?: AbortSignal): Promise<readonly StaticPod[]>;
+  /** Whether the machine can connect to any API server, as its KubePrism last found; `undefined` if KubePrism is disabled. */
+  reachesApi?(signal?: AbortSignal): Promise<boolean | undefined>;
   /** The end of the log of `<namespace>/<pod>:<container>`, or of `kubelet`. It may quote secrets. */
   containerLog?(id: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** Empty unless the stage is `booting`. A service that crashes or waits is in `services`. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { duration, type Limit, limit, share, whole } from "#adapters/quantities.ts";
-import { section } from "#adapters/values.ts";
+import { choice, section } from "#adapters/values.ts";
 import { defaultBudget } from "#functions/rules/budget.ts";
 
 /** How often one machine is recovered before a person is asked. All three limits apply. */
@@ -36,5 +36,10 @@ export const guards = section({
     .prefault({})
     .describe(
       "Limits on restarts by recoveries, repairs, programs and your own functions. Restarts that operators request are not counted.",
+    ),
+  quorumLoss: choice(["ask", "power-cycle"])
+    .optional()
+    .describe(
+      "What to do when unresponsive control planes take etcd's quorum and the Kubernetes API with them; default ask. With power-cycle, machines at trust auto need no approval if another machine confirms the outage.",
     ),
 });

@@ -8,6 +8,7 @@ import coldStart from "#functions/cold-start.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
+import controlPlaneLost from "#functions/control-plane-lost.ts";
 import csrApprover from "#functions/csr-approver.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
@@ -31,6 +32,7 @@ import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import quorumLost from "#functions/quorum-lost.ts";
 import rebootRequest from "#functions/reboot-request.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
@@ -55,6 +57,8 @@ export const builtinFunctions: readonly FunctionSpec[] = [
   lateReturn,
   recover,
   recoverEach,
+  quorumLost,
+  controlPlaneLost,
   repair,
   repairNow,
   gpuRepair,

@@ -22,6 +22,7 @@ export const policyOf = ({
   ...rest
 }: Config): Policy => ({
   storm: stormLimits(rest),
+  quorumLoss: rest.guards.quorumLoss,
   rebootLabel: rest.nvsentinel?.reboots ? rest.nvsentinel.label : undefined,
   upgrade: { ...upgrade, pools: new Map(Object.entries(rest.poolUpgrades ?? {})) },
   coldStart,

@@ -27,6 +27,7 @@ import {
 import { baselineController } from "#functions/baseline/controller.ts";
 import { checksController } from "#functions/checks/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
+import { quorumLossController } from "#functions/control-plane/quorum-loss-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
 import { rejectedChanges } from "#functions/cordons/problems.ts";
@@ -188,6 +189,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && lateReturnsController(runtime, runs, ports) },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
+    { controller: watchesCluster && quorumLossController(runtime, runs, ports, observed) },
     { controller: watchesCluster && staticPodsController(runtime, ports), source: "static-pods" },
     { controller: watchesCluster && cordonsController(runtime, ports, observed), source: "cordons" },
     { controller: watchesCluster && checksController(runtime, ports), source: "checks" },

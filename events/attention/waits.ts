@@ -1,3 +1,4 @@
+import { controlPlaneLost, quorumLost } from "../catalogue/cluster.ts";
 import { reviveRequested } from "../catalogue/power.ts";
 import { crashedStep } from "../interruptions.ts";
 import { isAsleep } from "../ledger.ts";
@@ -101,6 +102,7 @@ const verbOf: ReadonlyMap<string, Verb> = new Map<BuiltinType, Verb>([
 /** The command with which a person requests what a run for this event is not allowed to do by itself. */
 function commandInstead(type: string, machine: string): Command {
   if (type === reviveRequested.type) return lightsout("revive", machine, "--confirm", machine);
+  if (type === controlPlaneLost.type) return lightsout("power cycle", machine, "--hard", "--confirm", machine);
   return lightsout(verbOf.get(type) ?? "power cycle", machine);
 }
 
@@ -110,10 +112,15 @@ export const orderInstead = (type: string, machine: string): string => commandTe
 const causeOfHold = ({ name, scope }: Hold): Cause => ({ kind: "hold", subject: `${scope}/${name}` });
 const nameOf = ({ function: name, key }: RunSummary) => `${name} of ${key}`;
 
+/** The whole cluster waits for such a run, although no incident says that a machine is down. */
+const isForQuorum = ({ event }: RunSummary): boolean =>
+  builtinTypeOf(event) === quorumLost.type || builtinTypeOf(event) === controlPlaneLost.type;
+
 function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
   const { guard = "", reason, run } = root;
   const machines = machinesOf(runs, site);
-  const about = { ...cause, machines, severity: severityOf(cause.kind === "question" ? [] : runs, machines, site) };
+  const usual = severityOf(cause.kind === "question" ? [] : runs, machines, site);
+  const about = { ...cause, machines, severity: isForQuorum(root) ? ("urgent" as const) : usual };
   const others = runs.filter((one) => one !== root).map(nameOf);
   const also = others.length === 0 ? {} : { why: `This blocks ${listed(others)}` };
   const show = lightsout("show", run);

@@ -46,3 +46,16 @@ export const etcdRestoreRequested = defineEvent("etcd-restore-requested", {
   schema: z.strictObject({ machine, snapshot: z.string().min(1), reason }),
   key: () => "cluster",
 });
+
+const lostControlPlane = z.strictObject({ machine, bootId: z.string().nullable() });
+
+/** The Kubernetes API is down, no etcd member reports a leader, and these control planes do not respond. `questions` need approval. */
+export const quorumLost = defineEvent("quorum-lost", {
+  schema: z.strictObject({
+    machines: z.array(lostControlPlane.extend({ questions: z.array(z.string()), covers: z.array(z.string()) })).min(1),
+  }),
+  key: () => "cluster",
+});
+
+/** A control plane does not respond while etcd has no quorum. `bootId` is the last that its Node reported. */
+export const controlPlaneLost = defineEvent("control-plane-lost", { schema: lostControlPlane, key: (data) => data.machine });

@@ -3,10 +3,12 @@ export { baselineAccepted } from "./baseline.ts";
 export {
   bootstrapRequested,
   coldStartRequested,
+  controlPlaneLost,
   etcdBootstrapRequested,
   etcdRestoreRequested,
   etcdSnapshotRequested,
   etcdSnapshotTaken,
+  quorumLost,
 } from "./cluster.ts";
 export { gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu.ts";
 export {

@@ -147,7 +147,7 @@ export interface Guard {
    * read within a second: people's orders, and whether a machine has come back.
    */
   atGate?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
-  /** The guard is asked again while its question is open. The question ends when the guard allows the act. */
+  /** The guard is asked again while its question is open. The question ends when the guard allows or refuses the act. */
   readonly withdrawsQuestions?: boolean;
   /** Why the machine's present boot may take longer than usual. Meanwhile `step.until` does not time out in a run that has acted on it. */
   delaysBoot?(machine: string): Promise<string | undefined>;

@@ -1,6 +1,8 @@
 import type { EtcdAlarm } from "#adapters/os/port.ts";
-import { isSameJson, type RuntimeContext, singleRecord } from "#events";
+import { isSameJson, machineRecord, type RuntimeContext, singleRecord } from "#events";
+import type { MaintenanceMark } from "../cordons/rules/maintenance.ts";
 import type { EtcdState, MemberStatus } from "../rules/etcd.ts";
+import type { MemberSeen } from "./rules/quorum-loss.ts";
 
 /** What the control planes last reported about etcd. */
 export interface EtcdReading extends EtcdState {
@@ -32,3 +34,40 @@ export async function storeEtcdReading({ store }: Pick<RuntimeContext, "store">,
     return isCurrent ? undefined : next;
   });
 }
+
+/** What the Node of a control plane last showed, for use while the API is down. */
+export interface LastNode {
+  /** The last boot in which the Node was Ready, and when that was first seen, in wall clock milliseconds. */
+  readonly bootId: string;
+  readonly readyAt: number;
+  readonly marks: readonly MaintenanceMark[];
+}
+
+export const lastNodeRecord = machineRecord<LastNode>("seen", "control-plane-node.");
+
+/** One control plane while the API is down. */
+export interface MemberState {
+  readonly is: MemberSeen["is"];
+  /** It has been silent for its grace period, or has answered for long enough to join etcd. */
+  readonly hasLasted: boolean;
+  /** Lightsout was not watching when it was last healthy. */
+  readonly wasUnwatched?: boolean;
+  /** Why it is not power-cycled, or which run handles it. */
+  readonly note?: string;
+  /** The last `quorum-lost` run that was started for this silence, and when. */
+  readonly proposal?: { readonly run: string; readonly at: number };
+}
+
+/** The control planes during an outage of the API. The record is deleted when the API responds again. */
+export interface ApiOutage {
+  /** Wall clock milliseconds. */
+  readonly since: number;
+  /** How many `quorum-lost` events it has caused. */
+  readonly proposals: number;
+  readonly members: Readonly<Record<string, MemberState>>;
+}
+
+export const apiOutageRecord = singleRecord<ApiOutage>("seen", "api-outage.now");
+
+/** Whether a worker could confirm an outage of the API. Kept only for readiness, and only with `guards.quorumLoss: power-cycle`. */
+export const workerWitnessRecord = singleRecord<boolean>("seen", "worker-witness.now");

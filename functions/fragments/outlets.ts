@@ -68,6 +68,8 @@ export interface HowToCut {
   readonly performFirst?: Step["act"];
 }
 
+const isCalledOff = (code: ActOutcome["code"]): code is "restarted" | "not-needed" => code === "restarted" || code === "not-needed";
+
 /**
  * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
  * off, so an outlet that somebody else had switched off stays off later.
@@ -90,14 +92,14 @@ export async function switchOutletsOff(
   for (const name of names) {
     if (unsure.includes(name)) {
       const repeated = await switchOff(`make sure that ${name} is off`, repeatOff(machine, name, ports));
-      if (repeated.code === "restarted") return repeated;
+      if (isCalledOff(repeated.code)) return repeated;
     }
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
     const { code, result, seen } = await switchOff(`switch ${name} off`, act);
     if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
-    if (code === "restarted") return { code, result, seen };
+    if (isCalledOff(code)) return { code, result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };
   }
   return outcome;

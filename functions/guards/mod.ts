@@ -13,6 +13,7 @@ import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
+import { duringQuorumLoss } from "./during-quorum-loss.ts";
 import { fenceGuard } from "./fence.ts";
 import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
@@ -25,6 +26,7 @@ import { oldEtcdGuard } from "./old-etcd.ts";
 import { againGuard } from "./one-cycle-per-loss.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
+import { quorumLossGuard } from "./quorum-loss.ts";
 import { sickStormGuard } from "./sick-storm.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
@@ -149,11 +151,12 @@ export function createGuards(
     turnsGuard(ports, runtime),
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
+    quorumLossGuard(ports, options),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ ...ports, ledger: runtime.ledger, node, reservations, runs, now }),
     // It holds back only `power-on`, for which no run takes that slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
-  ];
+  ].map((guard) => duringQuorumLoss(guard, ports));
   if (ports.supplies.length === 0) return guards;
   return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }

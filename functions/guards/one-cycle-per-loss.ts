@@ -1,6 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
   builtinTypeOf,
+  controlPlaneLost,
   type Entry,
   type EventStore,
   type FunctionSpec,
@@ -28,7 +29,7 @@ import { allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 /**
  * Allows one power cycle per failure; a second one needs approval. Requesting a recovery is such an approval, but the machine first gets
  * time to boot. Power cycles by a repair count too, until the machine has been healthy for a while, as do those after a hung reboot in an
- * upgrade or configuration change.
+ * upgrade or configuration change, and those while etcd had no quorum.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
@@ -42,6 +43,7 @@ export function againGuard(options: {
   restartedWithin?: Guard["restartedWithin"];
 }): BuiltinGuard {
   const cyclesOn = (type: string): boolean =>
+    type === controlPlaneLost.type ||
     options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
   const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
   return {

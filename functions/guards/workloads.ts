@@ -1,7 +1,7 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent } from "#events";
-import { byOperator, disrupts, isConfirmedCorrection, recovers, takesDown } from "../rules/acts.ts";
+import { byOperator, disrupts, isConfirmedCorrection, recovers, restoresQuorum, takesDown } from "../rules/acts.ts";
 import { allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless an operator confirms the machine's name in the request. */
@@ -33,7 +33,7 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
         return declared[0] === undefined ? allow("an operator requested it") : ask(declared[0]);
       const all = await options.pods(machine).catch((error: unknown) => {
-        if (isConfirmedCorrection(intent)) return [];
+        if (isConfirmedCorrection(intent) || restoresQuorum(intent)) return [];
         throw error;
       });
       const pods = all.filter((pod) => pod.irreplaceable === "pet");

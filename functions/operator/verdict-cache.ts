@@ -30,6 +30,7 @@ export const guardScopes: Readonly<Record<string, "machine" | "group" | "anythin
   pet: "machine",
   "old-etcd": "machine",
   quorum: "machine",
+  "quorum-loss": "machine",
   freeze: "group",
   again: "group",
   storm: "group",

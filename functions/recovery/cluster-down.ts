@@ -1,6 +1,20 @@
 import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext } from "#events";
 import { quorumLoss } from "../control-plane/etcd-problems.ts";
-import { lastEtcdReading } from "../control-plane/records.ts";
+import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-plane/records.ts";
+
+/** Adds the control planes that do not respond, and what happens to each. */
+function withSilent(problem: Problem, silent: readonly (readonly [string, MemberState])[]): Problem {
+  const machines = silent.map(([machine]) => machine);
+  const [first] = machines;
+  if (first === undefined) return problem;
+  return {
+    ...problem,
+    machines,
+    what: `The Kubernetes API is not responding, nor ${machines.length === 1 ? "is the control plane" : "are the control planes"} ${listed(machines)}`,
+    why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
+    commands: [...problem.commands, lightsout("power cycle", first, "--hard", "--confirm", first)],
+  };
+}
 
 /** The problem of a cluster whose API does not answer. If Lightsout has shut down so many control planes that etcd stops, that is the cause. */
 export async function clusterDown(
@@ -25,11 +39,14 @@ export async function clusterDown(
   const isControlPlane = (machine: string): boolean => placeOf(machine)?.role === "control-plane";
   const ledger = [...(await picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
   const off = ledger.filter(({ machine, want }) => want === "off" && isControlPlane(machine));
-  if (off.length === 0) return unexplained;
+  const outage = await apiOutageRecord.inPicture(picture);
+  const isMeantOff = (name: string): boolean => off.some(({ machine }) => machine === name);
+  const silent = Object.entries(outage?.members ?? {}).filter(([name, { note }]) => note !== undefined && !isMeantOff(name));
+  if (off.length === 0) return withSilent(unexplained, silent);
   const names = off.map(({ machine }) => machine).toSorted();
   const served = await createSeenHealthy(await picture.read(), clock).all();
   const all = new Set([...names, ...served.keys().filter(isControlPlane)]);
-  if (2 * off.length < all.size) return unexplained;
+  if (2 * off.length < all.size) return withSilent(unexplained, silent);
 
   const { hands: _, ...problem } = unexplained;
   const shed = off.flatMap(({ machine, shed }) => (shed ? machine : [])).toSorted();

@@ -5,6 +5,7 @@ import {
   bmcRestartRequested,
   builtinTypeOf,
   configApplyRequested,
+  controlPlaneLost,
   type FunctionSpec,
   functionsIn,
   isBuiltinThat,
@@ -41,6 +42,10 @@ export const isEmitted = ({ event }: Pick<ActIntent, "event">): boolean => event
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
+
+/** Whether the function recovers a control plane while etcd has no quorum. A site's further function on that event does not count. */
+export const restoresQuorum = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean =>
+  on === controlPlaneLost && own !== "added";
 
 /** Whether a person has requested or approved this recovery. The same event from a function or a program overrides no guard. */
 export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">): boolean =>
@@ -96,7 +101,8 @@ export const isConfirmedCorrection = (intent: ActIntent): boolean =>
   intent.function.on === configApplyRequested && isNameConfirmed(intent) && (isCorrection(intent) || intent.step.startsWith(restorePrefix));
 
 /** Whether guards do not need an answer of the cluster's API. The machine may be why the API is down. */
-export const worksWithoutCluster = (intent: ActIntent): boolean => isHardOrder(intent) || isConfirmedCorrection(intent);
+export const worksWithoutCluster = (intent: ActIntent): boolean =>
+  isHardOrder(intent) || isConfirmedCorrection(intent) || restoresQuorum(intent);
 
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
 export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>

@@ -31,6 +31,8 @@ export interface Policy {
   /** The limits, and the price of a kWh. Empty if none is configured. */
   readonly watts: WattsLimits & { readonly price?: number | undefined };
   readonly storm: StormLimits;
+  /** Whether silent control planes are power-cycled without approval while etcd has no quorum. Default `ask`. */
+  readonly quorumLoss?: "ask" | "power-cycle" | undefined;
   /** The label with which NVSentinel asks for a reboot. Absent unless Lightsout is to answer it. */
   readonly rebootLabel?: string | undefined;
   /** Whether any quiet hours are configured. */

@@ -47,8 +47,8 @@ const answered: Partial<Record<Rival["function"], Ids>> = {
 };
 
 const recoveries: Ids = ["node-lost", "recover"];
-/** These cycle the power for another end: to revive a BMC, or to end a reboot that hangs. */
-const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply"];
+/** These cycle the power for another end: to revive a BMC, to end a reboot that hangs, or to restore quorum. */
+const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply", "control-plane-lost"];
 
 /** The precedence among the runs of these functions. */
 export function createPrecedence(functions: readonly FunctionSpec[]): Precedence {
@@ -73,6 +73,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (contradictsPerson(by, holder)) return false;
   if (alwaysTakesOver(by, holder)) return true;
   if (isCorrection(by) && yieldsToCorrection(holder)) return true;
+  if (by.function === "control-plane-lost") return yieldsToQuorum(holder);
   if (by.function === "node-lost" && explainsLoss(holder)) return false;
   // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
@@ -126,6 +127,14 @@ function explainsLoss(holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (name !== "config-apply" || waitsFor(entries)?.is === "parked" || waitsForQuiet(entries)) return false;
   return isCorrection(holder) || isInTrial(entries);
+}
+
+/** Without quorum no run that waits can finish. One that has taken its machine down, or starts it, may be why the machine is silent. */
+function yieldsToQuorum(holder: Rival): boolean {
+  const { entries, function: name } = holder;
+  if (isOneOf(name, "control-plane-lost", "power-on", "etcd-bootstrap") || explainsLoss(holder) || isHalfInstalled(entries)) return false;
+  if (lastDisruption(entries) !== undefined) return false;
+  return recoveries.includes(name) || isHeldUp(entries) || onlyWaits(entries);
 }
 
 /** A corrected configuration takes over from runs that wait in vain: for the machine to go silent, or to return from a restart. */

@@ -38,7 +38,7 @@ import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
 import { createFakePower, limitedBmcs } from "./power.ts";
 import { createFakeScheduling } from "./scheduling.ts";
-import { hasMoved } from "./symptoms.ts";
+import { isOutOfReach } from "./symptoms.ts";
 import { createFakeTalos } from "./talos.ts";
 import { createTalosContext } from "./talos-context.ts";
 import { createTimeline } from "./timeline.ts";
@@ -178,11 +178,11 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     },
     async signsOfLife(name) {
       const machine = find(name);
-      const kubelet = (machine.reports() && !hasMoved(machine)) || machine.host.kubeletAnswers;
-      const talos = machine.answers() !== undefined && !machine.system.faults.silent && !hasMoved(machine);
+      const kubelet = (machine.reports() && !isOutOfReach(machine)) || machine.host.kubeletAnswers;
+      const talos = machine.answers() !== undefined && !machine.system.faults.silent && !isOutOfReach(machine);
       // A kernel that runs refuses connections to a port on which nothing listens.
       const unanswered =
-        machine.up() && !hasMoved(machine) ? { seen: "ECONNREFUSED", refused: true as const } : { seen: "no answer in 3s" };
+        machine.up() && !isOutOfReach(machine) ? { seen: "ECONNREFUSED", refused: true as const } : { seen: "no answer in 3s" };
       return [
         { service: "kubelet", answered: kubelet, ...(kubelet ? { seen: `TLS, CN=${name}` } : unanswered) },
         { service: "talos", answered: talos, seen: talos ? "TLS" : "no answer in 3s" },

@@ -139,6 +139,8 @@ export interface HostFaults {
   leaseStuck: boolean;
   /** The kubelet answers requests, whatever state the Node shows. */
   kubeletAnswers: boolean;
+  /** Lightsout has no route to the machine. The cluster and the BMC are not affected. */
+  isUnrouted?: boolean;
   /** Volumes stay attached in spite of the out-of-service taint. */
   volumesStuck: boolean;
   /** What it draws while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */

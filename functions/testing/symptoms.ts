@@ -117,6 +117,9 @@ export function addressesOf({ facts, sickness }: FakeMachine): string[] {
 export const hasMoved = ({ facts, sickness }: FakeMachine): boolean =>
   facts.address !== undefined && sickness.of("new-address") !== undefined;
 
+/** Whether Lightsout's packets do not arrive at the machine. */
+export const isOutOfReach = (machine: FakeMachine): boolean => hasMoved(machine) || machine.host.isUnrouted === true;
+
 const partNames: Readonly<Record<PartKind, string>> = { supply: "PSU2", fan: "FAN2", memory: "DIMM_B1", drive: "Disk0" };
 
 /** The health of the parts, as the BMC reports it. */

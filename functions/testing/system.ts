@@ -98,6 +98,8 @@ export interface TalosFaults {
   losesAnswers: boolean;
   /** This many acts never reach the machine. */
   unreachable: number;
+  /** Its configuration disables KubePrism. */
+  lacksKubePrism?: boolean;
   /** The identity that it reports; default the one in the inventory. */
   identity: Partial<SystemInformation>;
   /** If set, sequences (reboot, shutdown, reset, legacy upgrade) are acknowledged and end like this, but do nothing. */

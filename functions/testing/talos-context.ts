@@ -65,7 +65,7 @@ export function createTalosContext(
   };
   const answers = () => {
     const found = machine.answers();
-    if (found === "running" && !listens()) return undefined;
+    if (machine.host.isUnrouted || (found === "running" && !listens())) return undefined;
     if (found === "maintenance") return system.passingAddress === at ? found : undefined;
     return (at === undefined ? !hasMoved(machine) : addressesOf(machine).includes(at)) ? found : undefined;
   };

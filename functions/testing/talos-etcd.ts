@@ -38,6 +38,14 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
     if (!etcd.quorate()) throw noAnswer(operation);
     return member;
   };
+  /** After a start, etcd serves its clients only once it has published itself to a quorum (server/embed/serve.go). */
+  const hasSeenQuorum = (): boolean => {
+    const voters = etcd.members.filter(({ learner }) => !learner);
+    const met = context
+      .machines()
+      .filter((one) => voters.some((voter) => voter.machine === one.name) && one.lastUp() >= machine.listensFrom());
+    return 2 * met.length > voters.length;
+  };
   /** A member shows its name only after it has started once. */
   const nameOf = ({ machine: on, started }: FakeMember) =>
     started ? (context.machines().find((one) => one.name === on)?.facts.node ?? on) : "";
@@ -59,6 +67,7 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
         read("etcd status", () => {
           const { id, learner, errors } = own("etcd status");
           const leader = etcd.leader()?.id;
+          if (leader === undefined && !hasSeenQuorum()) throw noAnswer("etcd status");
           const raft = BigInt(etcd.revision);
           return {
             ...{ member: id, leader, learner, dbSize: 4096, raftIndex: raft, raftApplied: raft },

@@ -15,6 +15,9 @@ import { createFakeUpgrades } from "./talos-upgrade.ts";
 /** How long `follow` takes to report how a sequence ended. */
 const followMs = 3000;
 
+/** KubePrism gives an API server up after four failed checks, 20 s apart. */
+const kubePrismLagMs = 80_000;
+
 /** The services of Talos itself. Its API restarts none of them. */
 const ownServices = ["apid", "auditd", "containerd", "cri", "dashboard", "etcd", "machined", "syslogd", "trustd", "udevd"];
 
@@ -66,6 +69,12 @@ export function createFakeTalos(context: TalosContext): Talos {
       }),
     status: () => read("status", status),
     services: () => read("services", () => servicesOf(machine)),
+    reachesApi: () =>
+      read("KubePrism status", () => {
+        // It only opens connections, so an API server without etcd counts too.
+        const listens = (one: FakeMachine) => one.facts.role === "control-plane" && around.timeline.now() - one.lastUp() < kubePrismLagMs;
+        return system.faults.lacksKubePrism ? undefined : context.machines().some(listens);
+      }),
     bootErrors: () => read("boot errors", () => bootErrorsOf(machine)),
     system: () => read("system information", who),
     disks: () => read("disks", () => system.disks.map(shown)),

@@ -154,6 +154,16 @@ export async function readNode(ask: Ask, signal: AbortSignal | undefined): Promi
   return name === undefined || ips === undefined ? undefined : { name, addresses: strings(ips.addresses) };
 }
 
+/**
+ * KubePrism opens a TCP connection to each API server every 20 s, and gives one up after four failures. The condition `nodeReady` would
+ * not do: Talos keeps its last value while the API is down (controllers/k8s/kubeprism.go and node_status.go).
+ */
+export async function readReachesApi(ask: Ask, signal: AbortSignal | undefined): Promise<boolean | undefined> {
+  const kind = { namespace: "k8s", type: "KubePrismStatuses.kubernetes.talos.dev", id: "k8s-loadbalancer" };
+  const healthy = (await getResource(ask, kind, { operation: "KubePrism status", signal }))?.healthy;
+  return typeof healthy === "boolean" ? healthy : undefined;
+}
+
 export async function readMembers(ask: Ask, signal: AbortSignal | undefined): Promise<readonly TalosMember[]> {
   const kind = { namespace: "cluster", type: "Members.cluster.talos.dev" };
   return (await listResources(ask, kind, { operation: "members", signal })).map(({ id, spec }) => ({

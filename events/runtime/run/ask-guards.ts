@@ -133,7 +133,7 @@ export async function judge(
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
-    const needless = asker && (async () => (await asker.check(intent)).says === "allow");
+    const needless = asker && (async () => ["allow", "refuse"].includes((await asker.check(intent)).says));
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, needless, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: ${denialText(answer)}`);
     return undefined;

@@ -112,6 +112,10 @@ const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
     look("Wait until each is running before the next"),
   ],
   "recover-each": [act("Recover each machine, one at a time")],
+  "quorum-lost": [
+    act("Power-cycle each control plane, one at a time, until etcd has quorum"),
+    look("Verify each when the Kubernetes API responds"),
+  ],
   "drill-each": [
     act("Drain and power-cycle each machine as a drill, one at a time"),
     look("Wait until each is Ready; stop at the first failure"),

@@ -19,7 +19,7 @@ const defaultNames = ["cp-1", "cp-2", "cp-3", "w-1", "w-2"];
 /** Power and readiness keep the product's intervals. */
 const defaultPace = { ...paces.quick, lookMs: { ...paces.quick.lookMs, nodes: 15_000, power: minutes, talos: 2 * minutes } };
 
-function configOf(names: readonly string[], ofFirstWorker: object) {
+function configOf(names: readonly string[], ofFirstWorker: object, ofSite: object) {
   const machines = names.map((name, at) => ({
     name,
     role: name.startsWith("cp") ? "control-plane" : "worker",
@@ -30,7 +30,7 @@ function configOf(names: readonly string[], ofFirstWorker: object) {
     bmc: { kind: "redfish", address: `192.0.2.${at + 110}`, user: "u", password: "${env:P}" },
     ...(name === "w-1" && ofFirstWorker),
   }));
-  const text = JSON.stringify({ site: "test", trust: "auto", storage: "none", serving: "approve", machines });
+  const text = JSON.stringify({ site: "test", trust: "auto", storage: "none", serving: "approve", machines, ...ofSite });
   return parseConfig(text, { file: "lightsout.yaml", folder: "/nowhere", env: { P: "a-password" } });
 }
 
@@ -49,6 +49,7 @@ function intercept(target, methods: readonly string[], before: (method: string) 
 export async function startSite({
   names = defaultNames,
   worker = {},
+  ofSite = {},
   pace = defaultPace,
   own = [],
   notifies = [],
@@ -56,7 +57,7 @@ export async function startSite({
   services,
   hasAddress = undefined,
 } = {}) {
-  const plain = configOf(names, worker);
+  const plain = configOf(names, worker, ofSite);
   const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
@@ -140,7 +141,7 @@ export async function startSite({
     box: world.machine("w-1"),
     pass: (count: number) => clock.sleep(count * minutes),
     status: (): Promise<SiteStatus> => json("status"),
-    reload: (keys: object = worker) => running.reload(configOf(names, keys)),
+    reload: (keys: object = worker) => running.reload(configOf(names, keys, ofSite)),
     fix() {
       for (const key of Object.keys(faults)) delete faults[key];
     },

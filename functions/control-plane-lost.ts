@@ -1,0 +1,93 @@
+import { controlPlaneLost, nodeReady, nodeRetired, type Step, TerminalError } from "#events";
+import { whyNeedless } from "./control-plane/rules/quorum-loss.ts";
+import { clearNextStart } from "./fragments/boot.ts";
+import { bringBack, finishingRestart, type RestartPorts } from "./fragments/bring-back.ts";
+import { checkRecovered } from "./fragments/checks.ts";
+import { cutMains } from "./fragments/mains.ts";
+import { forceOff, stayOff } from "./fragments/power.ts";
+import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { type Adapt, unlessNeedless } from "./fragments/steps.ts";
+import { switchOn } from "./fragments/switch-on.ts";
+import { bootTimeout } from "./probes/lost.ts";
+import { askQuorum, type QuorumPorts } from "./probes/quorum.ts";
+import { isCutByOutlets } from "./rules/mains.ts";
+import { defineRunbook } from "./runbook.ts";
+
+/**
+ * Power-cycle an unresponsive control plane once while etcd has no quorum, without a cordon or a taint, and verify it when the Kubernetes
+ * API returns. Sends nothing if the machine responds or quorum is back.
+ */
+export default defineRunbook(
+  {
+    id: "control-plane-lost",
+    revision: 1,
+    ifInterrupted: {
+      after: finishingRestart.after,
+      async finish(run) {
+        await bringBack(run);
+        await finishRecovery(run.machine, run.step, run.ports);
+        return { is: "done" };
+      },
+    },
+    on: controlPlaneLost,
+    uses: ["inventory", "power", "cluster", "os", "talos", "etcd", "netboot", "restrictions", "mains", "drills", "history"],
+    acts: ["force-off", "mains-off", "mains-on", "boot-once", "power-on"],
+    aim: "on",
+    recovery: true,
+    cancelOn: nodeRetired,
+    overtakenBy: nodeReady,
+    question: (machine) => `The Kubernetes API is down, and the control plane ${machine} does not respond. Power-cycle it?`,
+    timeout: "2h",
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      checks: "recovery",
+      label: "Recovering",
+      phrases: ["is being recovered", "was recovered", "was not recovered"],
+    },
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    // Later recoveries find it in the journal, and know that this boot has had its power cycle.
+    const bootId = await step.read("note its boot id", () => event.data.bootId);
+    const whileSilent: Adapt = (act) => unlessNeedless(async (signal) => whyNeedless(machine, await askQuorum(ports, signal)) ?? null, act);
+    const { code, result, seen } = isCutByOutlets(ports.inventory.machine(machine))
+      ? await cutMains(machine, step, ports, { first: whileSilent })
+      : await step.act("power off", whileSilent(forceOff(machine, ports)));
+    if (code === "not-needed") {
+      step.endsAs("needless");
+      return `${seen}, so it was not power-cycled`;
+    }
+    await clearNextStart(machine, step, ports);
+    await stayOff(machine, step, ports);
+    await switchOn(machine, step, ports);
+    await untilItResponds(machine, step, ports);
+    await untilTheClusterAnswers(step, ports);
+    await proveReturned(machine, step, ports, bootId);
+    await finishRecovery(machine, step, ports);
+    step.endsAs(undefined, result === "already" ? "it was found off, and was powered on" : "it was power-cycled");
+    return undefined;
+  },
+);
+
+/** A machine that does not boot must be reported now: without it, the API may never return. */
+async function untilItResponds(machine: string, step: Step, ports: QuorumPorts): Promise<void> {
+  const responds = async (signal: AbortSignal): Promise<boolean> => whyNeedless(machine, await askQuorum(ports, signal)) !== undefined;
+  const options = { every: "10s", within: bootTimeout(machine, ports), timeout: "15s", countsOutages: true, planned: true } as const;
+  if (await step.until("wait for it to respond", responds, options)) return;
+  step.endsAs("not-booted");
+  throw new TerminalError(`${machine} was powered on, but did not respond in time. It will not be power-cycled again`, {
+    hint: `Check its console. To force another power cycle: lightsout power cycle ${machine} --hard --confirm ${machine}`,
+  });
+}
+
+/** Runs the site's checks, and removes the cordon of an earlier recovery, if there is one. */
+async function finishRecovery(machine: string, step: Step, ports: RestartPorts["ports"]): Promise<void> {
+  const finishChecks = await checkRecovered(machine, step, ports);
+  await uncordon(machine, step, ports);
+  await finishChecks();
+}

@@ -1,0 +1,104 @@
+import {
+  type ActIntent,
+  askGuards,
+  controlPlaneLost,
+  type FunctionSpec,
+  healthyRecord,
+  isEndedByPerson,
+  outcomeOfRun,
+  previews,
+  quorumLost,
+  type Runs,
+  type RuntimeContext,
+  runIdOf,
+  stableId,
+  type Verdict,
+  worstVerdict,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { restoresQuorum } from "../rules/acts.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
+import { wakesOnly } from "../rules/ways.ts";
+import { type ApiOutage, lastNodeRecord, type MemberState } from "./records.ts";
+import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
+
+/** How long after a proposal that came to nothing the next one may follow. */
+const retryMs = 5 * 60_000;
+
+type Proposed = { machine: string; bootId: string | null; questions: string[]; covers: string[] };
+
+/** The act with which `control-plane-lost` would begin. */
+const firstAct = (machine: string, spec: FunctionSpec, source: string): ActIntent => ({
+  ...{ run: "next", function: spec, step: "next", machine, verb: "force-off", first: true, planned: true },
+  event: {
+    ...{ specversion: "1.0", id: "next", source, type: controlPlaneLost.type, subject: machine },
+    ...{ datacontenttype: "application/json", lsversion: controlPlaneLost.version, data: { machine, bootId: null } },
+  },
+  approved: new Map(),
+  observed: { is: "not-done", seen: "not checked" },
+});
+
+/**
+ * Returns a function that starts one `quorum-lost` run for all silent control planes that the guards would allow, with their questions. It
+ * notes for every other silent machine why not, and so proposes it later, when a hold ends or a budget is free again.
+ */
+export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports): (outage: ApiOutage) => Promise<ApiOutage> {
+  const { bus, clock, site, specs, store } = runtime;
+  const source = `lightsout/${site}/control-plane`;
+  const parent = specs.find(({ on, own }) => on === quorumLost && own !== "added");
+  const child = specs.find((spec) => restoresQuorum({ function: spec }));
+
+  /** Says why the last proposal rules out another. */
+  const noteOfProposal = async (machine: string, { proposal }: MemberState): Promise<string | undefined> => {
+    if (!proposal) return undefined;
+    const summary = await runs.get(proposal.run, "cluster");
+    const end = (await ports.childRuns.ended(proposal.run, childStepOf(machine), controlPlaneLost)) ?? (summary && outcomeOfRun(summary));
+    if (summary?.status === "asking") return `its power cycle needs your approval: lightsout approve ${proposal.run}`;
+    if (end?.status === "parked" || (summary && !end)) return `run ${proposal.run} is recovering it`;
+    if (end && isEndedByPerson({ ...end, status: end.status })) return `an operator stopped its recovery (run ${proposal.run})`;
+    return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
+  };
+
+  /** The guards' questions about the machine's power cycle, or why there will be none. */
+  const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | string> => {
+    const facts = ports.inventory.machine(machine);
+    if (!isCutByOutlets(facts) && (!facts.bmc || wakesOnly(facts))) return "Lightsout cannot cut its power, so power-cycle it manually";
+    const note = await noteOfProposal(machine, state);
+    if (note !== undefined) return note;
+    const verdicts = await askGuards(previews(runtime.guards), firstAct(machine, spec, source));
+    const worst = worstVerdict(verdicts);
+    return worst && worst.says !== "ask" ? `not power-cycled: ${worst.reason}` : verdicts.filter(({ says }) => says === "ask");
+  };
+
+  return async (outage) => {
+    if (!parent || !child) return outage;
+    const members = { ...outage.members };
+    const silent: { readonly machine: string; readonly state: MemberState }[] = [];
+    for (const [machine, state] of Object.entries(members)) {
+      // A machine that has never served, as in a new cluster, has not failed.
+      if (state.is !== "answering" && (await healthyRecord.get(store, machine))) silent.push({ machine, state });
+    }
+    // One approval is to name all machines that failed together.
+    if (silent.some(({ state }) => !state.hasLasted)) return outage;
+    const machines: Proposed[] = [];
+    for (const { machine, state } of silent) {
+      const asked = await judge(machine, state, child);
+      if (typeof asked === "string") {
+        members[machine] = { ...state, note: asked };
+        continue;
+      }
+      const bootId = (await lastNodeRecord.get(store, machine))?.bootId ?? null;
+      const covers = asked.flatMap((verdict) => approvalItems(verdict.guard, verdict));
+      machines.push({ machine, bootId, questions: asked.map(({ reason }) => reason), covers });
+    }
+    if (machines.length === 0) return { ...outage, members };
+
+    // After a crash before the record is written, the same id starts no second run.
+    const id = stableId("quorum-lost", outage.since, outage.proposals);
+    await bus.publish(quorumLost, { machines }, { id, source });
+    const proposal = { run: runIdOf(site, parent.id, source, id), at: clock.now() };
+    for (const { machine, state } of silent.filter((one) => machines.some(({ machine }) => machine === one.machine)))
+      members[machine] = { ...state, proposal, note: `run ${proposal.run} is recovering it` };
+    return { ...outage, members, proposals: outage.proposals + 1 };
+  };
+}

@@ -1,0 +1,130 @@
+import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
+import {
+  type Controller,
+  createSeenHealthy,
+  healthyRecord,
+  isSameJson,
+  milliseconds,
+  type Runs,
+  type RuntimeContext,
+  resyncMs,
+} from "#events";
+import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
+import type { Ports } from "../define.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { askQuorum, askWorkers } from "../probes/quorum.ts";
+import { quorumLoss } from "./etcd-problems.ts";
+import { createProposer } from "./proposals.ts";
+import { type ApiOutage, apiOutageRecord, lastEtcdReading, lastNodeRecord, type MemberState, workerWitnessRecord } from "./records.ts";
+import type { MemberSeen } from "./rules/quorum-loss.ts";
+
+const everyMs = 60_000;
+const outageEveryMs = 20_000;
+/** After a longer gap between two readings, a machine may have answered or restarted unseen. */
+const gapMs = 3 * 60_000;
+/** The shortest grace period. Workers need most of it to notice that the API is gone. */
+const leastSilenceMs = 2 * 60_000;
+/** How long etcd may need to start and find its leader after Talos has begun to answer. */
+const joinMs = 60_000;
+
+/**
+ * Watches the control planes through Talos and etcd while the Kubernetes API is down, and starts `quorum-lost` for those that stay silent.
+ * While the API is up, it stores what that recovery needs to know about their Nodes.
+ */
+export function quorumLossController(
+  runtime: RuntimeContext,
+  runs: Runs,
+  ports: Ports,
+  observed: Pick<Cluster, "watch">,
+): Controller | undefined {
+  const { clock, picture, site, store } = runtime;
+  const { cluster, inventory } = ports;
+  const names = controlPlanesOf(ports);
+  if (names.length === 0) return undefined;
+  const propose = createProposer(runtime, runs, ports);
+  /** Since when each machine has been in its state, and when it was last read, on the monotonic clock. */
+  const states = new Map<string, { readonly is: MemberSeen["is"]; readonly since: number; readonly readAt: number }>();
+  const nodes = new Map<string, NodeView>();
+  let witnessReadAt = Number.NEGATIVE_INFINITY;
+
+  const factsOf = (node: NodeView | undefined) => node && [node.bootID, node.ready, maintenanceMarks(node, site)];
+
+  const storeNode = async (machine: string, node: NodeView): Promise<void> => {
+    const last = await lastNodeRecord.inPicture(picture, machine);
+    const isNewBoot = node.ready === "true" && node.bootID !== last?.bootId;
+    const boot = isNewBoot ? { bootId: node.bootID, readyAt: clock.now() } : last;
+    const next = boot && { ...boot, marks: maintenanceMarks(node, site) };
+    if (next && !isSameJson(next, last ?? null)) await lastNodeRecord.change(store, machine, () => next);
+  };
+
+  const storeWitness = async (): Promise<void> => {
+    if (ports.policy.quorumLoss !== "power-cycle" || clock.mono() - witnessReadAt < resyncMs) return;
+    const hasWitness = (await askWorkers(ports)).withApi.length > 0;
+    await workerWitnessRecord.change(store, (stored) => (stored === hasWitness ? undefined : hasWitness));
+    witnessReadAt = clock.mono();
+  };
+
+  const endOutage = async (): Promise<void> => {
+    states.clear();
+    if (await apiOutageRecord.inPicture(picture)) await apiOutageRecord.change(store, () => null);
+  };
+
+  const stateOf = async ({ is, machine }: MemberSeen, before: MemberState | undefined): Promise<MemberState> => {
+    const [known, now] = [states.get(machine), clock.mono()];
+    const since = known?.is === is && now - known.readAt < gapMs ? known.since : now;
+    states.set(machine, { is, since, readAt: now });
+    if (is === "answering") return { is, hasLasted: now - since >= joinMs };
+    await inventory.learnPatience?.(machine);
+    const hasLasted = now - since >= Math.max(leastSilenceMs, milliseconds(inventory.patience(machine)));
+    const [healthy, watch] = await Promise.all([healthyRecord.get(store, machine), createSeenHealthy(store, clock).watch()]);
+    return { ...before, is, hasLasted, wasUnwatched: healthy?.watch !== watch.number };
+  };
+
+  const save = async (outage: ApiOutage): Promise<void> =>
+    void (await apiOutageRecord.change(store, (stored) => (isSameJson(stored ?? null, outage) ? undefined : outage)));
+
+  const followOutage = async (signal: AbortSignal): Promise<void> => {
+    const seen = await askQuorum(ports, signal);
+    if (seen.apiAnswers) return endOutage();
+    const before = (await apiOutageRecord.get(store)) ?? { since: clock.now(), proposals: 0, members: {} };
+    const members: Record<string, MemberState> = {};
+    for (const member of seen.members) members[member.machine] = await stateOf(member, before.members[member.machine]);
+    // The guards read the record.
+    await save({ ...before, members });
+    await save(await propose({ ...before, members }));
+  };
+
+  return {
+    name: "quorum-loss",
+    task: "recover control planes while the Kubernetes API is down",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs,
+    watch({ wake }) {
+      let wasReachable: boolean | undefined;
+      const wanted = new Set(names);
+      return observed.watch(({ changed, reachable }) => {
+        if (reachable !== wasReachable) wake();
+        wasReachable = reachable;
+        for (const node of reachable ? changed : []) {
+          if (node.machine === undefined || !wanted.has(node.machine)) continue;
+          if (!isSameJson(factsOf(node), factsOf(nodes.get(node.machine)) ?? null)) wake();
+          nodes.set(node.machine, node);
+        }
+      });
+    },
+    async reconcile({ signal }): Promise<number | undefined> {
+      const seen = cluster.seen();
+      if (!seen) return undefined;
+      for (const [machine, node] of nodes) await storeNode(machine, node);
+      const etcd = await lastEtcdReading(runtime);
+      if (seen.reachable && !(etcd && quorumLoss(etcd))) {
+        await endOutage();
+        await storeWitness();
+        return undefined;
+      }
+      await followOutage(signal);
+      return outageEveryMs;
+    },
+  };
+}

@@ -1,0 +1,27 @@
+import type { ActIntent, Guard } from "#events";
+import { approvalItems, childStepOf, type QuorumPlan, quorumApproval } from "../control-plane/rules/quorum-loss.ts";
+import type { Ports } from "../define.ts";
+import { restoresQuorum } from "../rules/acts.ts";
+import { type Answer, allow, type BuiltinGuard } from "../rules/verdict.ts";
+
+/** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
+const replaced: readonly string[] = ["lost", "maintenance", "storm", "repeat", "burst", "quorum"];
+
+/** Adapts a guard for the recovery without quorum: it is skipped, or its question counts as answered by the approval for all machines. */
+export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports, "childRuns">): BuiltinGuard {
+  const judgeWith = async (judge: Guard["check"], intent: ActIntent): Promise<Answer> => {
+    if (replaced.includes(guard.name)) return allow("replaced by the guard quorum-loss");
+    const answer = await judge(intent);
+    if (answer.says !== "ask") return answer;
+    const { event, machine } = intent;
+    const plan = (await childRuns.agreed(event, { ...quorumApproval, emitted: childStepOf(machine) })) as QuorumPlan | undefined;
+    const isCovered = approvalItems(guard.name, answer).every((item) => plan?.covers[machine]?.includes(item));
+    return isCovered ? allow(`${answer.reason}; approved by an operator`) : answer;
+  };
+  const adapt =
+    (judge: Guard["check"]): Guard["check"] =>
+    (intent) =>
+      restoresQuorum(intent) ? judgeWith(judge, intent) : judge(intent);
+  const { atGate, check, preview } = guard;
+  return { ...guard, check: adapt(check), ...(atGate && { atGate: adapt(atGate) }), ...(preview && { preview: adapt(preview) }) };
+}

@@ -1,0 +1,183 @@
+import {
+  type ActIntent,
+  createSlot,
+  cutsPower,
+  type GuardSources,
+  lastAct,
+  listed,
+  maxClockSkewMs,
+  milliseconds,
+  outcomeOf,
+  outcomeOfRun,
+  readJournal,
+  switchesOn,
+  withinOr,
+} from "#events";
+import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
+import { memberWitness, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
+import type { Ports } from "../define.ts";
+import { isOnTrial } from "../fleet/trials.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { answerOrReason, bootTimeout } from "../probes/lost.ts";
+import { askMember, askQuorum, askWorkers } from "../probes/quorum.ts";
+import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
+import { restoresQuorum } from "../rules/acts.ts";
+import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+
+/** At the gate every guard must answer within a second. */
+const gateMs = 700;
+/** Most upgrades and reboots end within this time, so nobody is asked about them. */
+const maintenanceMs = 15 * 60_000;
+
+/** A run has switched a control plane's power, or may have, and its Node has not been Ready in a new boot since. */
+interface Restart {
+  readonly machine: string;
+  readonly run: string;
+  /** Wall clock milliseconds: when it was switched, and until when it may boot. */
+  readonly at: number;
+  readonly until: number;
+}
+
+/** Reasons to ask a person, each under a name that stays the same while its wording changes. */
+type Doubts = Record<string, string>;
+
+/** The act that begins the power cycle, even if it finds the machine off. A cut that has begun is completed. */
+function concerns(intent: ActIntent): boolean {
+  const { first, hasCut, observed, verb } = intent;
+  if (!restoresQuorum(intent) || observed.isNeedless) return false;
+  return verb === "force-off" ? first || observed.is !== "done" : verb === "mains-off" && !hasCut;
+}
+
+/**
+ * While the Kubernetes API is down, allows one power cycle of a control plane that has been silent for its grace period, one machine at a
+ * time, and only while no etcd member reports a leader. Asks for approval unless `guards.quorumLoss` is `power-cycle` and another machine
+ * confirms the outage. Also asks about a machine that is off or was last seen in maintenance, and after one that did not come back.
+ */
+export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): BuiltinGuard {
+  const { clock, incidents, reservations, store } = runtime;
+  const slotName = "quorum-loss";
+  const slot = createSlot(slotName, { reservations, runs, now: () => clock.now() });
+
+  const lastRestart = async (machine: string, ownRun: string): Promise<Restart | undefined> => {
+    const readyAt = (await lastNodeRecord.get(store, machine))?.readyAt ?? 0;
+    for (const summary of await runs.since(readyAt - maxClockSkewMs, machine)) {
+      if (summary.run === ownRun || outcomeOfRun(summary)?.status === "ok") continue;
+      const { entries } = await readJournal(store, summary.subject);
+      const act = lastAct(entries, (verb) => cutsPower(verb) || switchesOn(verb));
+      const at = act ? (outcomeOf(entries, act) ?? act).at : 0;
+      if (at > readyAt) return { machine, run: summary.run, at, until: at + milliseconds(bootTimeout(machine, ports)) };
+    }
+    return undefined;
+  };
+  const readRestarts = async ({ run }: ActIntent): Promise<Restart[]> =>
+    (await Promise.all(controlPlanesOf(ports).map((name) => lastRestart(name, run)))).filter((one) => one !== undefined);
+
+  /** What the store and the BMC say against the power cycle. */
+  const objection = async (machine: string, own: Restart | undefined): Promise<Answer | undefined> => {
+    if (own) return refuse(`run ${own.run} has already switched its power, and it has not served since. Check its console`);
+    const incident = await incidents.of(machine);
+    if (incident?.state === "open" && incident.ended) return refuse(`an operator stopped its recovery (${incident.ended.why})`);
+    if (isOnTrial(await ports.restrictions.trials?.of(machine), clock.now()))
+      return wait("a configuration is on trial, and the machine may return when Talos reverts it");
+    const hindrance = hindranceOfActivity(await answerOrReason(() => ports.power.of(machine).activity()));
+    return hindrance && wait(hindrance.why);
+  };
+
+  const findWitness = async (seen: QuorumSeen, restarts: readonly Restart[]): Promise<string | undefined> => {
+    if (seen.members.some(({ is }) => is === "answering"))
+      return memberWitness(
+        seen,
+        restarts.map(({ machine }) => machine),
+      );
+    const { withApi, withoutApi } = await askWorkers(ports);
+    return withApi.length === 0 && withoutApi.length > 0 ? `${listed(withoutApi)} cannot reach the API either` : undefined;
+  };
+
+  const judge = async (intent: ActIntent): Promise<Answer> => {
+    const { machine } = intent;
+    const [outage, node, all] = await Promise.all([apiOutageRecord.get(store), lastNodeRecord.get(store, machine), readRestarts(intent)]);
+    const own = all.find((restart) => restart.machine === machine);
+    const objected = await objection(machine, own);
+    if (objected?.says === "refuse") return objected;
+    const isOff = !objected && (await ports.power.of(machine).state()).state === "off";
+    // Read last, because a BMC may be slow.
+    const seen = await askQuorum(ports);
+    const needless = whyNeedless(machine, seen);
+    if (needless !== undefined) return refuse(`${needless}, so Lightsout does not power-cycle it now`);
+    if (objected) return objected;
+    const member = seen.members.find((one) => one.machine === machine);
+    if (member?.is !== "silent") return wait(withoutAddress.why);
+    const state = outage?.members[machine];
+    if (!outage || state?.is !== "silent" || !state.hasLasted) return wait("it has not been silent for its grace period yet");
+    const restarts = all.filter(({ until }) => until > outage.since);
+    const booting = restarts.find((restart) => mayRestoreQuorum(restart, seen, outage, clock.now()));
+    if (booting) return wait(`${booting.machine} was power-cycled first, and may bring quorum back`, booting.run);
+    const marks = node?.marks ?? [];
+    const maintenance = `${machine} may be in maintenance: when last seen, ${marks.map(({ text }) => text).join(", and ")}`;
+    if (marks.length > 0 && clock.now() - outage.since < maintenanceMs)
+      return wait(`${maintenance}. Lightsout asks for approval if this lasts for ${maintenanceMs / 60_000} minutes`);
+
+    const witness = await findWitness(seen, restarts);
+    const doubts: Doubts = {};
+    for (const { machine: other } of restarts.filter((restart) => !isAnswering(restart.machine, seen)))
+      doubts[`after ${other}`] = `${other} was power-cycled, and still does not respond`;
+    if (marks.length > 0) doubts[marks.map(({ kind }) => kind).join()] = maintenance;
+    if (isOff) doubts.off = `${machine} is off and would be powered on, but somebody may be working on it`;
+    if (member.refusesConnections) doubts.refuses = `${machine} refuses connections, so its kernel may still run`;
+    if (!node || state.wasUnwatched) doubts.unwatched = `Lightsout was not watching when ${machine} went down`;
+    if (witness === undefined) doubts.unconfirmed = unconfirmed;
+    if (ports.policy.quorumLoss !== "power-cycle")
+      doubts.setting = witness === undefined ? "" : `The outage is confirmed: ${witness}. You are asked because guards.quorumLoss is ask`;
+    const about = Object.keys(doubts);
+    if (about.length === 0) return allow(`it is silent, and ${witness}`);
+    return { ...ask(Object.values(doubts).filter(Boolean).join(". ")), about };
+  };
+
+  const other = allow("this action does not restore etcd's quorum");
+  return {
+    name: "quorum-loss",
+    reserves: true,
+    withdrawsQuestions: true,
+    concerns,
+    preview: async (intent) => (concerns(intent) ? judge(intent) : other),
+    async check(intent) {
+      if (!concerns(intent)) return other;
+      // The slot lasts until a run's journal shows its power cycle. From then on, that keeps the others waiting.
+      const [uses, restarts] = await Promise.all([reservations.uses(slotName), readRestarts(intent)]);
+      for (const { run } of uses) if (restarts.some((restart) => restart.run === run)) await slot.giveBack(run);
+      const holder = await slot.take(intent.run);
+      if (holder !== undefined) return wait(`run ${holder} recovers another control plane first`, holder);
+      let answer: Answer | undefined;
+      try {
+        answer = await judge(intent);
+        return answer;
+      } finally {
+        // A run that asks keeps the slot, so that there is one question at a time.
+        if (answer?.says !== "allow" && answer?.says !== "ask") await slot.giveBack(intent.run);
+      }
+    },
+    /** The BMC's login may have taken many seconds. A machine that runs answers at once. */
+    async atGate(intent) {
+      if (!concerns(intent)) return other;
+      const asked = controlPlanesOf(ports).map((name) =>
+        withinOr(clock, gateMs, askMember(name, ports, AbortSignal.timeout(gateMs)), undefined),
+      );
+      const members = (await Promise.all(asked)).filter((member) => member !== undefined);
+      const needless = whyNeedless(intent.machine, { members, apiAnswers: false });
+      return needless === undefined ? allow("it is still silent") : wait(needless);
+    },
+  };
+}
+
+const unconfirmed =
+  "No etcd member and no worker confirms the outage, so the control planes may be healthy, and only Lightsout's route to them may have failed";
+
+const isAnswering = (name: string, { members }: QuorumSeen): boolean =>
+  members.some(({ is, machine }) => machine === name && is === "answering");
+
+/** Whether a restarted machine may still bring quorum back: it boots, its etcd starts, or a majority is up and has yet to elect a leader. */
+function mayRestoreQuorum({ machine, until }: Restart, seen: QuorumSeen, { members }: ApiOutage, now: number): boolean {
+  if (!isAnswering(machine, seen)) return now < until;
+  if (members[machine]?.is !== "answering" || !members[machine].hasLasted) return true;
+  return now < until && 2 * seen.members.filter(({ is }) => is === "answering").length > seen.members.length;
+}

@@ -1,0 +1,54 @@
+import { controlPlaneLost, quorumLost, TerminalError } from "#events";
+import { childStepOf, type QuorumPlan, quorumApproval, whyNeedless } from "./control-plane/rules/quorum-loss.ts";
+import { endsOf } from "./fragments/dispatch.ts";
+import { askQuorum } from "./probes/quorum.ts";
+import { defineRunbook } from "./runbook.ts";
+
+/**
+ * Restore etcd's quorum while the Kubernetes API is down: ask once for all unresponsive control planes, then start `control-plane-lost` for
+ * each. The guard `quorum-loss` makes those runs take turns.
+ */
+export default defineRunbook(
+  {
+    id: "quorum-lost",
+    revision: 1,
+    on: quorumLost,
+    uses: ["inventory", "cluster", "os", "talos", "etcd", "childRuns"],
+    timeout: "7d",
+    traits: { subject: "The control plane", phrases: ["is being recovered", "was recovered", "was not recovered"] },
+  },
+  async ({ event, step, ports }) => {
+    const lost = event.data.machines;
+    const machines = lost.map(({ machine }) => machine);
+    const reasonToStop = async (signal: AbortSignal): Promise<string | null> => {
+      const seen = await askQuorum(ports, signal);
+      const reasons = machines.map((machine) => whyNeedless(machine, seen));
+      return reasons.includes(undefined) ? null : (reasons[0] ?? null);
+    };
+    const questions = [...new Set(lost.flatMap((one) => one.questions))];
+    if (questions.length > 0) {
+      const what =
+        machines.length === 1
+          ? `the control plane ${machines[0]} does not respond. Power-cycle it?`
+          : `the control planes ${machines.join(", ")} do not respond. Power-cycle them one at a time, until etcd has quorum?`;
+      const ask = `The Kubernetes API is down, and ${what} ${questions.join(". ")}`;
+      const plan: QuorumPlan = { machines, covers: Object.fromEntries(lost.map(({ covers, machine }) => [machine, covers])) };
+      await step.approve(quorumApproval.asked, { ask, plan, within: "24h", needless: reasonToStop, doneWhenOvertaken: true });
+      const reason = await step.read("check whether quorum is back", reasonToStop);
+      if (reason !== null) {
+        step.endsAs("needless");
+        return reason;
+      }
+    }
+
+    for (const { bootId, machine } of lost) await step.emit(childStepOf(machine), controlPlaneLost, { machine, bootId });
+    const children = machines.map((machine) => ({ machine, name: childStepOf(machine), event: controlPlaneLost }));
+    const ends = await endsOf("wait for the control planes", children, "3d", step, ports);
+    const failures = children.flatMap(({ machine, name }) => {
+      const { reason, status } = ends[name] ?? { reason: "its run has not ended", status: "waiting" };
+      return status === "ok" ? [] : `${machine} (${status}: ${reason})`;
+    });
+    if (failures.length === 0) return undefined;
+    throw new TerminalError(`Not recovered: ${failures.join("; ")}`, { hint: "Run `lightsout status` to see what to do next" });
+  },
+);
