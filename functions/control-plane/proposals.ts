@@ -79,7 +79,10 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
       if (state.is !== "answering" && (await healthyRecord.get(store, machine))) silent.push({ machine, state });
     }
     // One approval is to name all machines that failed together.
-    if (silent.some(({ state }) => !state.hasLasted)) return outage;
+    if (silent.some(({ state }) => !state.hasLasted)) {
+      for (const { machine, state } of silent) members[machine] = { note: "Lightsout is waiting for the grace period", ...state };
+      return { ...outage, members };
+    }
     const machines: Proposed[] = [];
     for (const { machine, state } of silent) {
       const asked = await judge(machine, state, child);

@@ -3,6 +3,7 @@ import {
   type Clock,
   type CloudEvent,
   componentUpgradeRequested,
+  controlPlaneLost,
   drillRequested,
   type EventStore,
   type FunctionSpec,
@@ -14,8 +15,10 @@ import coldStart from "#functions/cold-start.ts";
 import drillEach from "#functions/drill-each.ts";
 import type { ChildRuns } from "#functions/fleet/child-runs.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
+import quorumLost from "#functions/quorum-lost.ts";
 import recoverEach from "#functions/recover-each.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "#functions/testing/mod.ts";
+import { lostQuorum } from "./control-plane/outage.ts";
 import { agreeing, notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf } from "./rig.ts";
 
@@ -123,7 +126,20 @@ const drills: Story = {
   expected: ["gpu-01", "ssd-01"],
 };
 
-for (const story of [blackout, kubernetes, lost, drills]) {
+const quorum: Story = {
+  ...lost,
+  spec: quorumLost,
+  data: lostQuorum("cp-01", "cp-02"),
+  type: controlPlaneLost.type,
+  world(clock) {
+    const world = createFakeWorld(clock, { machines: ["cp-01", "cp-02", "cp-03"].map((name) => ({ name, role: role(name) })), etcd: true });
+    for (const name of ["cp-01", "cp-02"]) world.machine(name).hang();
+    return world;
+  },
+  expected: ["cp-01", "cp-02"],
+};
+
+for (const story of [blackout, kubernetes, lost, drills, quorum]) {
   for (const how of ["crash", "stop"] as const) {
     test(`${story.spec.id}, worker ${how === "crash" ? "killed" : "stopped"} at every point: everything is done once, in order, and only after a person has agreed`, async () => {
       const histories = await everywhere(story, how);
@@ -172,7 +188,7 @@ async function check({ expected, spec, type }: Story, { hit, reason, status, wor
   }
   for (const [index, { at }] of scene.handed.slice(1).entries()) {
     const before = scene.handed[index];
-    if (spec !== coldStart) expect(at, where).toBeGreaterThanOrEqual(before?.endsAt ?? 0);
+    if (spec !== coldStart && spec !== quorumLost) expect(at, where).toBeGreaterThanOrEqual(before?.endsAt ?? 0);
   }
   expect(scene.world.violations(), where).toEqual([]);
 }

@@ -32,6 +32,9 @@ export interface Story {
   readonly where?: string;
   readonly data: unknown;
   readonly facts?: Partial<FakeMachineOptions>;
+  /** The API needs etcd's quorum. */
+  readonly etcd?: true;
+  readonly stored?: (store: EventStore, now: number) => Promise<void>;
   readonly prepare?: (world: FakeWorld) => void;
   /** What each worker knows about the machine. */
   readonly evidence?: (scene: Scene) => Evidence;
@@ -69,7 +72,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, evidence, facts, prepare, meanwhile, looks }: Story,
+  { spec, data, etcd, stored, evidence, facts, prepare, meanwhile, looks }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
@@ -79,10 +82,11 @@ async function everywhere(
       async store(clock) {
         const store = createMemoryStore({ clock });
         await createIncidents(store).open(machine, "seen to go", clock.now());
+        await stored?.(store, clock.now());
         return store;
       },
       world(clock, store) {
-        const world = createFakeWorld(clock, { machines: ["gpu-01", { ...facts, name: machine }, "gpu-03"], patience: "60s" });
+        const world = createFakeWorld(clock, { machines: ["gpu-01", { ...facts, name: machine }, "gpu-03"], patience: "60s", etcd });
         const box = world.machine(machine);
         Object.assign(box.bmc, faults);
         box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];

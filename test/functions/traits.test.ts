@@ -36,7 +36,14 @@ test("every runbook that works on a machine takes it from one that only changes 
 
 test("the site's budget replaces the default of the runbooks that use it", () => {
   const limited = withBudgets(runbooks, config).filter(({ limit }) => limit);
-  expect(limited.map(({ id }) => id).toSorted()).toEqual(["gpu-repair", "node-lost", "reboot-request", "repair", "revive"]);
+  expect(limited.map(({ id }) => id).toSorted()).toEqual([
+    "control-plane-lost",
+    "gpu-repair",
+    "node-lost",
+    "reboot-request",
+    "repair",
+    "revive",
+  ]);
   for (const { limit } of limited) expect(limit).toEqual(config.guards.budget);
 });
 

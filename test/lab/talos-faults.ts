@@ -15,6 +15,8 @@ export interface TalosFaults {
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
   /** The static pods that exit at every start, such as `kube-apiserver`, each with the line that it logs. */
   readonly crashingPods: Map<string, string>;
+  /** Whether KubePrism reaches an API server. Default: it is disabled. */
+  kubePrism?: boolean;
   /** How the installer ends: an exit code, or without one. */
   installer: number | "no-exit-code" | "refuses-late";
   /** From 1.13 on, the installer of an upgrade keeps running while this is set. */

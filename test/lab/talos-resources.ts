@@ -1,7 +1,7 @@
 import { stringify } from "yaml";
 import { kernelResources } from "./talos-kernel.ts";
 import type { TalosOs } from "./talos-os.ts";
-import { staticPodResources } from "./talos-static-pods.ts";
+import { kubePrismResources, staticPodResources } from "./talos-static-pods.ts";
 
 export interface LabResource {
   readonly namespace: string;
@@ -81,6 +81,7 @@ export function labResources(scene: {
     ...scene.services.map(({ id, healthy = false }) => runtime("Services.v1alpha1", id, { running: true, healthy, unknown: false })),
     ...(os.boot.install ? [runtime("UnattendedInstallStatuses.runtime", "unattended-install", os.boot.install)] : []),
     ...kernelResources(os),
+    ...kubePrismResources(os),
     ...Object.entries(os.devices.links).map(([id, spec]) => link(id, spec)),
     ...Object.entries(os.devices.disks).map(([id, spec]) => runtime("Disks.block", id, spec)),
     ...(role === "control-plane" && scene.services.some(({ id }) => id === "etcd") ? staticPodResources(os) : []),

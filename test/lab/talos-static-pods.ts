@@ -21,6 +21,12 @@ export const staticPodResources = (os: TalosOs): LabResource[] =>
     return { namespace: "k8s", type: "StaticPodStatuses.kubernetes.talos.dev", id: podOf(os, name), spec };
   });
 
+/** As in controllers/k8s/kubeprism.go. */
+export function kubePrismResources({ faults: { kubePrism: healthy } }: TalosOs): LabResource[] {
+  const type = "KubePrismStatuses.kubernetes.talos.dev";
+  return healthy === undefined ? [] : [{ namespace: "k8s", type, id: "k8s-loadbalancer", spec: { host: "127.0.0.1:7445", healthy } }];
+}
+
 /** Talos sends the runtime's log file as it is (1.13.9: k8slogs in v1alpha1_server.go, internal/pkg/containers/cri/cri.go). */
 export function containerLog(os: TalosOs, driver: ContainerDriver, id: string): string[] {
   const component = components.find((name) => driver === ContainerDriver.CRI && id === `${podOf(os, name)}:${name}`);

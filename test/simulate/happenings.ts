@@ -19,6 +19,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { againstProof } from "./proof.ts";
+import { withoutQuorum } from "./quorum-loss.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -63,6 +64,7 @@ const kinds = {
   ...inGpus,
   ...atTheConsole,
   ...byThemselves,
+  ...withoutQuorum,
   ...forFastPaths,
   ...inSickness,
   ...onBadDays,

@@ -19,7 +19,7 @@ export const switches = new Set([...takesAway, "power-on", "mains-on"]);
 const cuts: readonly string[] = ["force-off", "mains-off"];
 const recoveries: readonly string[] = ["node-lost", "recover"];
 /** The functions that restart machines by themselves. */
-export const useBudget: readonly string[] = ["node-lost", "repair", "gpu-repair", "reboot-request"];
+export const useBudget: readonly string[] = ["node-lost", "control-plane-lost", "repair", "gpu-repair", "reboot-request"];
 /** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 
@@ -202,13 +202,14 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
   },
 
   "recoveries keep to their budgets"(sent, { observed }) {
-    if (sent.function !== "node-lost" || !cuts.includes(sent.verb)) return undefined;
+    const isUnordered = ({ function: name }: Sent) => name === "node-lost" || name === "control-plane-lost";
+    if (!isUnordered(sent) || !cuts.includes(sent.verb)) return undefined;
     const recoveries = (windowMs: number, machine?: string) =>
       new Set(
         observed.sent
           .filter(
             (one) =>
-              one.function === "node-lost" &&
+              isUnordered(one) &&
               cuts.includes(one.verb) &&
               // A BMC may accept a cut and do nothing, which uses no budget.
               !observed.except("ignored-request", observed.runs.get(one.run)?.offsAtEnd === one.offs) &&
@@ -238,7 +239,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
       const last = observed.sent.findLast((one) => one.machine === machine && switches.has(one.verb));
       // Lightsout can repeat an unanswered question only when it sees the cluster again.
       const since = Math.max(last?.at ?? 0, excusedAt, listedAt, listedAt > (last?.at ?? 0) ? unseenAt : 0);
-      if (!last || !["node-lost", "recover", "power-cycle"].includes(last.function) || observed.now() - since < 20 * minuteMs) continue;
+      if (!last || ![...recoveries, "control-plane-lost", "power-cycle"].includes(last.function) || observed.now() - since < 20 * minuteMs)
+        continue;
       if ((observed.lastFaultAt.get(machine) ?? 0) > last.at || observed.wanted.get(machine)?.is === "off") continue;
       // A person who has switched it off since knows that it is off.
       const orders = [...observed.runs.values()].filter((run) => run.machine === machine && run.function === "power-off");
@@ -312,7 +314,9 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     for (const { guard, key, reason, status } of runs) {
       if (status !== "waiting" || guard !== "budget") continue;
       const ofFleet = reason.startsWith("budget: the fleet");
-      const alike = reason.includes("budget for GPUs") ? ["gpu-repair", "reboot-request"] : ["node-lost", "repair", "revive"];
+      const alike = reason.includes("budget for GPUs")
+        ? ["gpu-repair", "reboot-request"]
+        : ["node-lost", "control-plane-lost", "repair", "revive"];
       const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key) + spentBySite(key);
       if (recoveries < (ofFleet ? 4 : 2)) return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
     }

@@ -18,6 +18,7 @@ import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { createWaitJudge } from "./waiting.ts";
 
 const judgeMs = 60_000;
+const outageListedMs = 6 * 60_000;
 /** Only every fifth check reads the store. That is enough, because the time limits of the invariants are longer. */
 const checksPerStoreRead = 5;
 
@@ -50,6 +51,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
   const judgeWaits = createWaitJudge(happenings, { world, observed });
   const causes = operator && createCauseJudge({ world, observed });
   let workers = "";
+  let apiSeenAt = 0;
   const down = new Map<string, Down>();
   const foundOff = new Map<string, { readonly id: string; readonly at: number; readonly starts: number }>();
   const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
@@ -69,6 +71,11 @@ export async function keepJudging(judging: Judging): Promise<void> {
     const unattended = !processes.some(({ state }) => state === "up");
     if (unattended) attendedSince = now;
     const isSeen = world.api.reachable && !unattended;
+    const wasApiDown = now - apiSeenAt > 1.5 * judgeMs;
+    if (world.api.reachable) apiSeenAt = now;
+    // A control plane must be reported even without the API, once that outage is. Grace periods restart when the API returns.
+    const isHidden = (role: string): boolean =>
+      role === "worker" ? !world.api.reachable : world.api.reachable ? wasApiDown : now - apiSeenAt < outageListedMs;
     const workersBefore = workers;
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isDisturbed = workers !== workersBefore || processes.some(({ state }) => state === "frozen");
@@ -105,7 +112,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
       down.set(name, {
         ...before,
         excusedAt: isExcused ? now : before.excusedAt,
-        unseenAt: unattended || observed.except("api-down", !world.api.reachable) ? now : before.unseenAt,
+        unseenAt: unattended || observed.except("api-down", isHidden(facts.role)) ? now : before.unseenAt,
       });
     }
     wrong(keepsItsSystem, judgeSystems({ world, observed }));

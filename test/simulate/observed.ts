@@ -1,4 +1,4 @@
-import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName } from "#events";
+import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName, runOfSource } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
@@ -168,7 +168,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     const one = runs.get(run);
     if (!one || one.ended) return;
     one.cancelled ??= now();
-    if (!["node-lost", "recover"].includes(one.function)) return;
+    if (!["node-lost", "recover", "control-plane-lost"].includes(one.function)) return;
     const wasBack = bootOf(world(), one.machine) !== one.boot && !sent.some(({ run: by }) => by === run);
     endedBy.set(one.machine, { at: now(), wasBack });
   };
@@ -243,6 +243,9 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         const { hard = false, ...data } = fact.event.data as { hard?: boolean; planned?: true; reason?: string; for?: Duration };
         const machine = world().ports.inventory.has(key) ? key : "";
         const { at, boot } = asked.get(run) ?? { at: now(), boot: machine === "" ? 0 : bootOf(world(), machine) };
+        // One approval covers the power cycles of all control planes.
+        const parent = runs.get(runOfSource(world().ports.inventory.site, fact.event.source) ?? "");
+        const { agreed = 0, yes = [] } = parent?.function === "quorum-lost" ? parent : {};
         runs.set(run, {
           function: name,
           machine,
@@ -251,7 +254,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           boot,
           isOrdered: orderedBy(fact.event) !== undefined || fact.event.lsapproved !== undefined,
           hard,
-          agreed: 0,
+          agreed,
           acted: undefined,
           acts: new Set(),
           cancelled: undefined,
@@ -260,7 +263,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           ok: false,
           planned: data.planned && data.reason,
           requestsUntil: name === "scale-up" && data.for ? now() + milliseconds(data.for) : Number.NEGATIVE_INFINITY,
-          yes: [],
+          yes: [...yes],
           wrote: new Set(),
           interruptions: 0,
         });

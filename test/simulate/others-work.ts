@@ -125,7 +125,8 @@ export const othersWorkInvariants: typeof requestInvariants = {
   [noMaintenanceIsCut]({ at, function: name, machine, run, verb }, { observed, world }) {
     const box = world.machine(machine);
     const since = maintenance.get(box);
-    const isAutomatic = ["node-lost", "repair", "gpu-repair"].includes(name) && (takesAway.has(verb) || verb === "service-restart");
+    const isAutomatic =
+      ["node-lost", "control-plane-lost", "repair", "gpu-repair"].includes(name) && (takesAway.has(verb) || verb === "service-restart");
     if (!isAutomatic || since === undefined || !hasMark(box) || box.power() === "off") return undefined;
     if (observed.except("new-mark", at - since <= graceMs)) return undefined;
     if (observed.runs.get(run)?.yes.some((question) => question.includes("in maintenance"))) return undefined;

@@ -121,6 +121,8 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
       if (open.size === 0) return;
       const runs = await scene.unfinished();
       const asking = new Set(runs.flatMap(({ event, key, status }) => (status === "asking" && isRecovery(event.type) ? key : [])));
+      if (runs.some(({ function: name, status }) => name === "quorum-lost" && status === "asking"))
+        for (const { facts, name } of world.machines()) if (facts.role === "control-plane") asking.add(name);
       for (const prediction of open) {
         const outcome = outcomeOf(prediction, asking);
         const verdict = promises[prediction.readiness.state](outcome);

@@ -67,6 +67,8 @@ type Shape = {
   readonly maxUnavailable?: number;
   readonly capacity?: Capacity;
   readonly wol?: boolean;
+  readonly oneControlPlane?: boolean;
+  readonly quorumLoss?: boolean;
   readonly outlets?: boolean;
   readonly gpus?: boolean;
   readonly repair?: Repairs;
@@ -86,8 +88,14 @@ export function configOf(site: Shape, changes = 0): Config {
   const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
-  return site.fastPaths ? withCutRestarting(config) : config;
+  return withControlPlanes(site.fastPaths ? withCutRestarting(config) : config, site);
 }
+
+const withControlPlanes = (config: Config, { oneControlPlane, quorumLoss }: Shape): Config => ({
+  ...config,
+  ...(oneControlPlane && { machines: config.machines.filter(({ name, role }) => role === "worker" || name === "cp-1") }),
+  ...(quorumLoss && { guards: { ...config.guards, quorumLoss: "power-cycle" } }),
+});
 
 function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, repair, wol }: Shape, soak: string): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];

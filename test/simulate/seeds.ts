@@ -15,6 +15,7 @@ import {
   withSystems,
 } from "./happenings.ts";
 import { withFaultyBmcs, withOwnFunctions, withPredictions, withSpentBudgets } from "./predicted-faults.ts";
+import { withQuorumLoss } from "./quorum-loss.ts";
 import { withRollouts } from "./rollouts.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
@@ -42,6 +43,7 @@ const additions: readonly ((history: History) => History)[] = [
   withFaultyBmcs,
   withSpentBudgets,
   withPredictions,
+  withQuorumLoss,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -45,6 +45,7 @@ import { poweroffInvariants } from "./poweroffs.ts";
 import { createPredictionJudge, matchesPrediction } from "./predictions.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { proofInvariants } from "./proof.ts";
+import { quorumLossInvariants } from "./quorum-loss.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -65,6 +66,10 @@ export interface History {
   readonly maintenance?: boolean;
   /** The site also has a pool of GPU machines that scales, and a limit of watts. */
   readonly capacity?: Capacity;
+  /** It has only `cp-1`, and so two machines fewer. */
+  readonly oneControlPlane?: boolean;
+  /** It has `guards.quorumLoss: power-cycle`. */
+  readonly quorumLoss?: boolean;
   /** Two of its workers have only Wake-on-LAN. */
   readonly wol?: boolean;
   /** Some machines have outlets, and two of them nothing else. */
@@ -169,6 +174,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...requestInvariants,
         ...poweroffInvariants,
         ...restartInvariants,
+        ...quorumLossInvariants(history.quorumLoss),
         ...badDayInvariants,
         ...proofInvariants,
         ...budgetInvariants,

@@ -161,7 +161,7 @@ export async function readNode(ask: Ask, signal: AbortSignal | undefined): Promi
 export async function readReachesApi(ask: Ask, signal: AbortSignal | undefined): Promise<boolean | undefined> {
   const kind = { namespace: "k8s", type: "KubePrismStatuses.kubernetes.talos.dev", id: "k8s-loadbalancer" };
   const healthy = (await getResource(ask, kind, { operation: "KubePrism status", signal }))?.healthy;
-  return typeof healthy === "boolean" ? healthy : undefined;
+  return healthy === "true" || healthy === "false" ? flag(healthy) : undefined;
 }
 
 export async function readMembers(ask: Ask, signal: AbortSignal | undefined): Promise<readonly TalosMember[]> {

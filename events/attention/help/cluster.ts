@@ -3,15 +3,18 @@ import { type HelpByKind, step } from "./entry.ts";
 /** The cluster and its control plane. */
 export const clusterHelp = {
   cluster: {
-    meaning: "The Kubernetes API is unreachable, so Lightsout cannot detect failed machines.",
+    meaning:
+      "The Kubernetes API is unreachable, so Lightsout cannot detect failed workers. The problem names control planes that do not respond.",
     causes: "The control planes are down, etcd lost its quorum, or the network or load balancer in between failed.",
     steps: [
       step("Test the API and the BMCs", "lightsout doctor"),
+      step("If Lightsout asks to power-cycle control planes, review and approve that", "lightsout approve <run>"),
       step("Power on a control plane that is off. This works without the API", "lightsout power on <machine>"),
       step("If the control planes are running, check etcd", "talosctl -n <address> etcd status"),
+      step("To force a power cycle of a hung control plane", "lightsout power cycle <machine> --hard --confirm <machine>"),
     ],
     notes: [
-      "No machine is treated as failed because of this. Commands with --hard do not wait for the API, and skip the cordon.",
+      "No worker is treated as failed because of this. Commands with --hard do not wait for the API, and skip the cordon.",
       "A run that has started to act waits for up to a day with its timeouts paused. Then it fails, and its machine is quarantined.",
     ],
   },

@@ -137,7 +137,7 @@ const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bi
 );
 
 /** The functions that bring a machine into service which another run has cordoned, or which is new. */
-const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install"];
+const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install", "control-plane-lost"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
 export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ verb: _, ...step }) => step);

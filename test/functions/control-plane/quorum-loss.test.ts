@@ -4,6 +4,8 @@ import { type Site, startSite } from "../readiness/site.ts";
 const one = ["cp-1", "w-1", "w-2"];
 const automatic = { guards: { quorumLoss: "power-cycle" } };
 
+const onCall = { people: { kim: { role: "operator" } } };
+
 const hang = (site: Site, ...names: string[]) => {
   for (const name of names) site.world.machine(name).hang();
 };
@@ -17,12 +19,17 @@ const outage = async (site: Site) => (await site.status()).problems.find(({ kind
 async function approveOnlyQuestion(site: Site, flags = "--yes") {
   const asking = await questions(site);
   expect(asking).toHaveLength(1);
-  expect((await site.cli(`approve ${asking[0].run} ${flags}`)).code).toBe(0);
+  expect((await site.cli(`approve ${asking[0].run} ${flags}`)).exit).toBe(0);
   return asking[0].reason;
 }
 
 async function expectAllWell(site: Site) {
-  expect(site.world.machines().filter((box) => !box.isReady() || box.node.unschedulable)).toEqual([]);
+  expect(
+    site.world
+      .machines()
+      .filter((box) => !box.isReady() || box.node.unschedulable)
+      .map(({ name }) => name),
+  ).toEqual([]);
   expect(await site.running.worker.runs.open()).toEqual([]);
   expect((await site.status()).problems.filter(({ severity }) => severity !== "news")).toEqual([]);
   expect(site.world.violations()).toEqual([]);
@@ -30,13 +37,14 @@ async function expectAllWell(site: Site) {
 
 describe("by default", () => {
   test("the only control plane is power-cycled after an approval from the phone, without a cordon or a taint", async () => {
-    const site = await startSite({ names: one });
+    const site = await startSite({ names: one, ofSite: onCall, notifies: ["kim"] });
     hang(site, "cp-1");
     await site.pass(10);
     expect(cuts(site)).toEqual([0]);
     expect(await outage(site)).toMatchObject({ machines: ["cp-1"], why: expect.stringContaining("needs your approval") });
+    expect((await site.status()).problems).toContainEqual(expect.objectContaining({ kind: "question", severity: "urgent" }));
     const message = site.phones.of("kim").find(({ text }) => text.includes("Power-cycle it?"));
-    expect(message).toMatchObject({ severity: "urgent", text: expect.stringContaining("w-1 and w-2 cannot reach the API either") });
+    expect(message?.text).toMatch(/cp-1 does not respond.*w-1.*w-2 cannot reach the API either/);
     await site.phones.press("kim", message, "Approve");
     await site.pass(10);
     expect(site.world.machine("cp-1").did).toMatchObject({ off: 1, on: 1, cordon: 0, taint: 0 });
@@ -65,7 +73,7 @@ describe("by default", () => {
     expect([cuts(site), await questions(site)]).toEqual([[0], []]);
     const { commands, why } = await outage(site);
     expect(why).toContain("an operator stopped its recovery");
-    await site.cli(`${commands.at(-1).replace("lightsout ", "")} --detach`);
+    await site.running.type(commands.at(-1));
     await site.pass(10);
     await expectAllWell(site);
   });
@@ -217,9 +225,20 @@ describe("with guards.quorumLoss: power-cycle", () => {
 test.each([
   [one, {}, "ask", /set guards.quorumLoss/],
   [one, automatic, undefined],
-  [["cp-1"], automatic, "ask", /could confirm the outage/],
-  [["cp-1", "cp-2"], automatic, undefined],
+  [["cp-1", "cp-2", "w-1"], automatic, undefined],
 ])("readiness of %j with %j is %s", async (names, ofSite, state, reason = undefined) => {
   const { unprotected } = await (await startSite({ names, ofSite })).status();
   expect(unprotected).toMatchObject(state ? [{ state, code: "few-control-planes", reason: expect.stringMatching(reason) }] : []);
+});
+
+test("readiness asks if nothing could confirm the outage, and predicts this recovery when one of three is off", async () => {
+  const alone = await startSite({ names: one, ofSite: automatic });
+  for (const { system } of alone.world.machines()) system.faults.lacksKubePrism = true;
+  await alone.pass(10);
+  expect((await alone.status()).unprotected).toMatchObject([{ state: "ask", reason: expect.stringContaining("could confirm") }]);
+
+  const three = await startSite();
+  await three.cli("power off cp-3");
+  await three.pass(10);
+  expect((await three.status()).unprotected).toContainEqual(expect.objectContaining({ state: "ask", machines: ["cp-1", "cp-2"] }));
 });

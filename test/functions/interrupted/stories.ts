@@ -1,6 +1,7 @@
 import { expect } from "vitest";
 import type { FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
 import { load } from "../checks.ts";
+import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outage.ts";
 import { serves } from "../mains-site.ts";
 import { scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
@@ -51,6 +52,7 @@ async function* snapshot() {
 }
 
 const lost = { order: ["node-lost", { machine }], prepare: lose, done: isCycled } as const;
+const withoutApi = { machines: rack({ role: "control-plane" }), etcd: true, prepare: loseQuorum(machine), done: isCycled } as const;
 const gpus = rack({ gpus: 2, gpuFaults: { upTo: "cold-cycle", wait: "1m", soak: "10s", lemon: "3/30d" } });
 const isRepaired = (world: FakeWorld) =>
   expect([serves(box(world)), box(world).gpus.failed(), box(world).node.labels]).toEqual([true, 0, {}]);
@@ -68,6 +70,13 @@ export const stories = {
   "node-lost with only a plug": { ...lost, machines: rack({ withoutBmc: true, outlets: 1 }) },
   recover: { ...lost, machines: rack(), order: ["recovery-requested", { machine }] },
   "recover-each": { ...lost, machines: rack(), order: ["recoveries-requested", { machines: [machine] }] },
+  "control-plane-lost": { ...withoutApi, order: ["control-plane-lost", lostControlPlane(machine)] },
+  "control-plane-lost with only a plug": {
+    ...withoutApi,
+    machines: rack({ role: "control-plane", withoutBmc: true, outlets: 1 }),
+    order: ["control-plane-lost", lostControlPlane(machine)],
+  },
+  "quorum-lost": { ...withoutApi, order: ["quorum-lost", lostQuorum(machine)] },
   "power-cycle": { machines: rack(), order: ["power-cycle", { machine }], done: isCycled, parks: unknownShutdown },
   "power-cycle --hard": { machines: rack(), order: ["power-cycle", { machine, hard: true }], done: isCycled },
   "power-cycle with only two plugs": {

@@ -6,6 +6,7 @@ import { awaitsForceOff, hungPrefix, isOfWake, mayForceSteps, sawReady, snapshot
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
 import { database, load } from "../checks.ts";
+import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outage.ts";
 import { approvedChildRuns, bios, equip } from "../firmware/site.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
@@ -72,6 +73,8 @@ const stories: Record<string, readonly Story[]> = {
     { box: { firmware: [{ bios }] }, prepare: ({ ports, world }) => Object.assign(ports.childRuns, approvedChildRuns(equip(world))) },
   ],
   "late-return": [{ data: { recovery: "earlier", bootBefore: "earlier", systemBefore: null } }],
+  "control-plane-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: lostControlPlane(machine) }],
+  "quorum-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: { ...noMachine, ...lostQuorum(machine) } }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },
@@ -173,6 +176,7 @@ const ofChild: Record<string, RegExp> = {
   "firmware-update": /^Drain each machine, change/,
   "component-upgrade": /^Change the version/,
   recover: /^Recover each/,
+  "control-plane-lost": /^Power-cycle each control plane/,
   "power-on": /^Power on each machine/,
   install: /^Install Talos on/,
   "etcd-bootstrap": /^Start etcd/,

@@ -13,3 +13,9 @@ test("a reader sees a static pod that crashes, and its log", async () => {
   expect((await machine.containerLog("kube-system/kube-apiserver-m1:kube-apiserver"))[0]).toMatch(/unknown flag: --old$/);
   await expect(machine.containerLog("kube-system/other:other")).rejects.toThrow("not found");
 });
+
+test.each([true, false, undefined])("a reader sees whether KubePrism reaches an API server: %s", async (healthy) => {
+  const { box, machine } = await createRig({ roles: ["os:reader"] });
+  box.os.faults.kubePrism = healthy;
+  expect(await machine.reachesApi()).toBe(healthy);
+});
