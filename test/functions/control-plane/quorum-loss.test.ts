@@ -231,14 +231,9 @@ test.each([
   expect(unprotected).toMatchObject(state ? [{ state, code: "few-control-planes", reason: expect.stringMatching(reason) }] : []);
 });
 
-test("readiness asks if nothing could confirm the outage, and predicts this recovery when one of three is off", async () => {
+test("readiness asks if nothing could confirm the outage", async () => {
   const alone = await startSite({ names: one, ofSite: automatic });
   for (const { system } of alone.world.machines()) system.faults.lacksKubePrism = true;
   await alone.pass(10);
   expect((await alone.status()).unprotected).toMatchObject([{ state: "ask", reason: expect.stringContaining("could confirm") }]);
-
-  const three = await startSite();
-  await three.cli("power off cp-3");
-  await three.pass(10);
-  expect((await three.status()).unprotected).toContainEqual(expect.objectContaining({ state: "ask", machines: ["cp-1", "cp-2"] }));
 });

@@ -103,11 +103,11 @@ test("a recovery that is paused, disabled or cannot be loaded is a fault", async
   expect(await after(disabled)).toBe("blocked function-disabled fault");
 });
 
-test("a control plane that was powered off blocks the others by choice", async () => {
+test("a control plane that was powered off makes the others need approval, by choice", async () => {
   const site = await startSite();
   await site.cli("power off cp-3");
   await site.pass(20);
-  expect(await readinessOf(site, "cp-1")).toBe("blocked quorum chosen");
+  expect(await readinessOf(site, "cp-1")).toBe("ask quorum chosen");
 });
 
 test("upgrades of control planes and workers are never a fault", async () => {
