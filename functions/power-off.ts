@@ -24,7 +24,7 @@ export default defineRunbook(
     timeout: "1h",
     traits: {
       worksOn: "machine",
-      takesOverFrom: ["node-lost", "recover", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep"],
+      takesOverFrom: ["node-lost", "recover", "control-plane-lost", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",

@@ -37,7 +37,7 @@ export default defineRunbook(
     timeout: "3h",
     traits: {
       worksOn: "machine",
-      takesOverFrom: ["power-off", "remove", "node-lost", "recover", "wake", "sleep"],
+      takesOverFrom: ["power-off", "remove", "node-lost", "recover", "control-plane-lost", "wake", "sleep"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",

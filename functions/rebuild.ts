@@ -38,7 +38,7 @@ export default defineRunbook(
     timeout: "12h",
     traits: {
       worksOn: "machine",
-      takesOverFrom: ["node-lost", "recover"],
+      takesOverFrom: ["node-lost", "recover", "control-plane-lost"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",

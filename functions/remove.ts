@@ -48,7 +48,7 @@ export default defineRunbook(
     timeout: "3h",
     traits: {
       worksOn: "machine",
-      takesOverFrom: ["node-lost", "recover", "power-on", "wake", "sleep"],
+      takesOverFrom: ["node-lost", "recover", "control-plane-lost", "power-on", "wake", "sleep"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",

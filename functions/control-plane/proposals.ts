@@ -5,6 +5,8 @@ import {
   type FunctionSpec,
   healthyRecord,
   isEndedByPerson,
+  isFinished,
+  readJournal,
   outcomeOfRun,
   previews,
   quorumLost,
@@ -59,13 +61,26 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
   };
 
+  /** The run that has the machine and would keep it, such as an upgrade that reboots it. */
+  const keeperOf = async ({ event, function: { id }, machine }: ActIntent): Promise<string | undefined> => {
+    const holder = await runtime.claims.holder(machine);
+    const { entries } = holder ? await readJournal(store, holder.subject) : { entries: [] };
+    const [started] = entries;
+    if (!holder || started?.is !== "started" || isFinished(entries)) return undefined;
+    const yields = runtime.precedence({ function: id, event, entries: [] }, { function: holder.function, event: started.event, entries });
+    return yields ? undefined : holder.run;
+  };
+
   /** The guards' questions about the machine's power cycle, or why there will be none. */
   const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | string> => {
     const facts = ports.inventory.machine(machine);
     if (!isCutByOutlets(facts) && (!facts.bmc || wakesOnly(facts))) return "Lightsout cannot cut its power, so power-cycle it manually";
     const note = await noteOfProposal(machine, state);
     if (note !== undefined) return note;
-    const verdicts = await askGuards(previews(runtime.guards), firstAct(machine, spec, source));
+    const intent = firstAct(machine, spec, source);
+    const keeper = await keeperOf(intent);
+    if (keeper !== undefined) return `run ${keeper} is working on it`;
+    const verdicts = await askGuards(previews(runtime.guards), intent);
     const worst = worstVerdict(verdicts);
     return worst && worst.says !== "ask" ? `not power-cycled: ${worst.reason}` : verdicts.filter(({ says }) => says === "ask");
   };

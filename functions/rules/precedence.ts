@@ -43,7 +43,7 @@ const alwaysTakesOver = ({ traits }: Rival, holder: Rival): boolean =>
 const answered: Partial<Record<Rival["function"], Ids>> = {
   "power-off": [],
   "power-on": ["power-cycle", "drill"],
-  "power-cycle": ["node-lost", "recover", "drill", "machine-reboot"],
+  "power-cycle": ["node-lost", "recover", "control-plane-lost", "drill", "machine-reboot"],
 };
 
 const recoveries: Ids = ["node-lost", "recover"];
@@ -132,8 +132,8 @@ function explainsLoss(holder: Rival): boolean {
 /** Without quorum no run that waits can finish. One that has taken its machine down, or starts it, may be why the machine is silent. */
 function yieldsToQuorum(holder: Rival): boolean {
   const { entries, function: name } = holder;
-  if (isOneOf(name, "control-plane-lost", "power-on", "etcd-bootstrap") || explainsLoss(holder) || isHalfInstalled(entries)) return false;
-  if (lastDisruption(entries) !== undefined) return false;
+  if (isOneOf(name, "control-plane-lost", "etcd-bootstrap") || explainsLoss(holder) || isHalfInstalled(entries)) return false;
+  if (lastDisruption(entries) !== undefined || lastStart(entries) !== undefined) return false;
   return recoveries.includes(name) || isHeldUp(entries) || onlyWaits(entries);
 }
 
@@ -216,7 +216,7 @@ const waitsForRestartedBmc = ({ entries }: Rival): boolean =>
 /** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
 function waitsForBmc({ entries, function: name }: Rival): boolean {
   if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
-  return (name in answered || isOneOf(name, "drill", "wake", "sleep")) && isHeldUp(entries);
+  return (name in answered || isOneOf(name, "drill", "wake", "sleep", "control-plane-lost")) && isHeldUp(entries);
 }
 
 /**

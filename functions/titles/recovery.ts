@@ -48,6 +48,7 @@ export const recoveryTitles: TitleTable = {
     "see whether its outlets can cut it": "Check whether the outlets can cut the power",
     "see whether it is back": "Check whether the machine is back",
     "see whether {name} is back": "Check whether $1 is back",
+    "check whether quorum is back": "Check whether quorum is back",
     "check for Ceph fencing": "Check for Ceph fencing",
     "note Ceph's blocklist": "Record Ceph's blocklist",
     "note Ceph's blocklist after the detach": "Record Ceph's blocklist after the detach",

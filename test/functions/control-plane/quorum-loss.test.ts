@@ -1,5 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { builtinFunctions } from "#config/wire/functions.ts";
+import { createFakeUps } from "#functions/testing/mod.ts";
 import { type Site, startSite } from "../readiness/site.ts";
+import { startSite as startPlanes } from "./site.ts";
 
 const one = ["cp-1", "w-1", "w-2"];
 const automatic = { guards: { quorumLoss: "power-cycle" } };
@@ -76,6 +79,15 @@ describe("by default", () => {
     await site.running.type(commands.at(-1));
     await site.pass(10);
     await expectAllWell(site);
+  });
+
+  test("nobody is asked about a machine that a run is restarting", async () => {
+    const site = await startSite({ names: one });
+    site.world.machine("cp-1").host.bootMs = 9 * 60_000;
+    await site.cli("power cycle cp-1 --confirm cp-1");
+    await site.pass(9);
+    expect((await outage(site)).why).toMatch(/run \w+ is working on it/);
+    expect(await runsOf(site, "quorum-lost")).toEqual([]);
   });
 
   test("the question is withdrawn when the machine returns by itself", async () => {
@@ -212,6 +224,20 @@ describe("with guards.quorumLoss: power-cycle", () => {
     await site.pass(30);
     expect(cuts(site)).toEqual([1, 1, 0]);
     expect(await questions(site)).toMatchObject([{ key: dead, reason: expect.stringContaining("Power-cycle it again?") }]);
+  });
+
+  test("waits while the UPS is on battery", async () => {
+    const device = createFakeUps();
+    const supplies = [{ name: "ups", device, feeds: new Set(["cp-01"]), off: [], back: { after: "1m" } }];
+    const site = await startPlanes({ planes: 1, etcd: true, functions: builtinFunctions, supplies, policy: { quorumLoss: "power-cycle" } });
+    device.set("OB");
+    site.box("cp-01").hang();
+    await site.pass(10);
+    expect(site.box("cp-01").did.off).toBe(0);
+    expect(await site.entries()).toContainEqual(expect.objectContaining({ id: "cluster", why: expect.stringContaining("battery") }));
+    device.set("OL");
+    await site.pass(10);
+    expect(site.box("cp-01").did).toMatchObject({ off: 1, on: 1 });
   });
 
   test("you are notified if the controller fails", async () => {
