@@ -81,7 +81,7 @@ export function withQuorumLoss(history: History): History {
   });
   const happenings = [...history.happenings, ...more].toSorted((one, other) => one.at - other.at);
   const site = { ...history, happenings, quorumLoss: dice(2) === 0 };
-  if (history.maintenance || history.outlets || dice(3) !== 0) return site;
+  if (history.maintenance || history.outlets || history.systems || dice(3) !== 0) return site;
   const onFirst = happenings.map((one) => (one.machine.startsWith("cp-") ? { ...one, machine: "cp-1" } : one));
   return { ...site, oneControlPlane: true, happenings: onFirst };
 }
