@@ -20,6 +20,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { againstProof } from "./proof.ts";
+import { withoutQuorum } from "./quorum-loss.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -65,6 +66,7 @@ const kinds = {
   ...atTheConsole,
   ...byThemselves,
   ...cancellations,
+  ...withoutQuorum,
   ...forFastPaths,
   ...inSickness,
   ...onBadDays,

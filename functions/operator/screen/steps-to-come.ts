@@ -113,6 +113,10 @@ const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
     look("Wait until each is running before the next"),
   ],
   "recover-each": [act("Recover each machine, one at a time")],
+  "quorum-lost": [
+    act("Power-cycle each control plane, one at a time, until etcd has quorum"),
+    look("Verify each when the Kubernetes API responds"),
+  ],
   "drill-each": [
     act("Drain and power-cycle each machine as a drill, one at a time"),
     look("Wait until each is Ready; stop at the first failure"),
@@ -134,7 +138,7 @@ const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bi
 );
 
 /** The functions that bring a machine into service which another run has cordoned, or which is new. */
-const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install"];
+const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install", "control-plane-lost"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
 export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ verb: _, ...step }) => step);
