@@ -37,7 +37,7 @@ export const isJobCheck = (check: Check): check is JobCheck => "job" in check;
 export type CheckState = {
   readonly is: "passed" | "failed" | "not-yet";
   readonly seen: string;
-  /** The Job's test has not started, so this says nothing about the machine. */
+  /** This says nothing about the machine: the check did not start, was stopped, or could not be read. */
   readonly notStarted?: true;
   /** The Job or its pod was removed, evicted or preempted. */
   readonly interrupted?: true;

@@ -1,7 +1,7 @@
 import { lightsout, listed, type Problem } from "#events";
 import type { MachineChecks } from "./records.ts";
 
-/** One problem for each check that has failed, and one for each that cannot start. */
+/** One problem for each check that has failed, and one for each that has no result. */
 export function checkProblems(records: readonly MachineChecks[]): Problem[] {
   const found = records
     .flatMap(({ machine, results }) => results.filter(({ is }) => is !== "passed").map((result) => ({ ...result, machine })))
@@ -18,11 +18,11 @@ export function checkProblems(records: readonly MachineChecks[]): Problem[] {
         subject: name,
         severity: "normal",
         machines,
-        what: `The check ${name} ${hasFailed ? "failed" : "cannot start"} on ${listed(machines)}`,
+        what: `The check ${name} ${hasFailed ? "failed" : "has no result"} on ${listed(machines)}`,
         why: `${machine}: ${seen}`,
         hands: hasFailed
           ? "Fix the cause, and check again. Until then, cordon the Node if it must not take pods"
-          : "Fix the Job, or apply deploy/kubernetes/rbac-checks.yaml",
+          : "Fix the check or its permissions, and check again. Jobs need deploy/kubernetes/rbac-checks.yaml",
         commands: [lightsout("check", machine, "--only", name)],
       },
     ];

@@ -34,7 +34,7 @@ export function verdictOf({ is, notStarted }: CheckState): CheckResult["is"] {
 /** The record with a new result of one check. */
 export function withResult({ results, ...record }: MachineChecks, result: CheckResult): MachineChecks {
   const last = results.find(({ name }) => name === result.name);
-  // A Job that did not start does not disprove an earlier failure.
+  // A check without a result does not disprove an earlier failure.
   const kept = result.is === "not-started" && last?.is === "failed" ? { ...last, at: result.at } : result;
   return { ...record, results: [...results.filter((one) => one !== last), kept] };
 }

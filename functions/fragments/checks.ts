@@ -159,7 +159,7 @@ async function checkCordoned(
 ): Promise<FinishChecks> {
   const early = await jobsWhileCordoned(dueAt(when, checks), "see which Jobs run before the uncordon", step, ports);
   const failure = await findFailure(machine, early, when, step, ports);
-  // A Job that never started neither takes a machine out of service, nor returns one that was out.
+  // A check without a result neither takes a machine out of service, nor returns one that was out.
   const wasOut = when === "order" && step.self.marks.includes("cordon");
   if (failure && (!failure.notStarted || wasOut)) {
     await onFailure?.(failureText(machine, failure));
@@ -200,7 +200,7 @@ export async function requireChecks(
 
 type Failure = CheckState & { readonly name: string };
 
-/** The first check that fails, or else the first whose Job has not started. */
+/** The first check that fails, or else the first without a result. */
 async function findFailure(
   machine: string,
   checks: readonly Check[],
@@ -229,14 +229,14 @@ const isRecorded = (when: CheckOccasion | "order", { is, notStarted }: CheckStat
 
 const failureText = (machine: string, { name, notStarted, seen }: Failure): string =>
   notStarted
-    ? `${machine} was not tested, because the check ${name} did not start: ${seen}`
+    ? `${machine} was not tested, because the check ${name} has no result: ${seen}`
     : `${machine} failed the check ${name}: ${seen}`;
 
 function fail(machine: string, failure: Failure, when: CheckOccasion | "order", step: Step, { isCordoned = false } = {}): never {
   const { name, notStarted, seen } = failure;
   const hint = `When that is fixed: lightsout check ${machine}${when === "before" ? ` --only ${name}` : ""}`;
   if (when === "before")
-    throw new RefusedError(`${machine} was not changed, because the check ${name} ${notStarted ? "did not start" : "failed"}: ${seen}`, {
+    throw new RefusedError(`${machine} was not changed, because the check ${name} ${notStarted ? "has no result" : "failed"}: ${seen}`, {
       hint,
     });
   if (!notStarted || isCordoned) step.endsAs("check-failed");

@@ -1,7 +1,14 @@
-import { type Check, type CheckState, type ClusterChecks, type ConditionCheck, isJobCheck, type JobCheck } from "#adapters/checks/port.ts";
-import { explain, type Step } from "#events";
+import { type Check, type CheckState, type ClusterChecks, isJobCheck, type JobCheck } from "#adapters/checks/port.ts";
+import { explain, type Step, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNotCreated } from "../rules/checks.ts";
+
+type Read = (signal: AbortSignal) => Promise<CheckState>;
+/** Waits for the result of a check, which `read` reads. */
+type Await = (read: Read) => Promise<CheckState>;
+
+const assumed: CheckState = { is: "passed", seen: "assumed" };
+const readTimeoutMs = 60_000;
 
 /** Runs one check until it has passed or failed, or its time is over. `title` names its steps. */
 export async function runCheck(
@@ -12,44 +19,51 @@ export async function runCheck(
   { cluster }: Pick<Ports, "cluster">,
 ): Promise<CheckState> {
   const { checks } = cluster;
-  if (!checks) return { is: "failed", seen: "no cluster is configured" };
+  if (!checks) return { is: "failed", seen: "no cluster is configured", notStarted: true };
+  const result: Await = (read) => untilDecided(title, check, step, (signal) => readVerdict(machine, read, cluster, signal));
   const state = await (isJobCheck(check)
-    ? runJob(machine, check, title, step, checks)
-    : awaitCondition(machine, check, title, step, checks));
+    ? runJob(machine, check, title, step, checks, result)
+    : result((signal) => checks.evaluate(machine, check, signal)));
   return state.is === "not-yet" ? { ...state, is: "failed", seen: `after ${check.within}, ${state.seen}` } : state;
 }
 
-const assumed: CheckState = { is: "passed", seen: "assumed" };
-
-const awaitCondition = (machine: string, check: ConditionCheck, title: string, step: Step, checks: ClusterChecks) =>
-  untilDecided(title, check, step, (signal) => checks.evaluate(machine, check, signal));
-
-async function runJob(machine: string, check: JobCheck, title: string, step: Step, checks: ClusterChecks): Promise<CheckState> {
+async function runJob(
+  machine: string,
+  check: JobCheck,
+  title: string,
+  step: Step,
+  checks: ClusterChecks,
+  result: Await,
+): Promise<CheckState> {
   const id = `${step.self.run} ${step.self.restarts ?? 0} ${title}`;
   const start = (signal: AbortSignal) => checks.startJob(machine, check, id, signal).catch(whyNotCreated);
   const job = await step.run(`${title}: start its Job`, start, { planned: { namespace: "", name: check.name } });
   if (typeof job === "string") return { is: "failed", seen: job, notStarted: true };
-  const state = await untilDecided(title, check, step, (signal) => checks.jobState(machine, job, signal));
+  const state = await result((signal) => checks.jobState(machine, job, signal));
   // A Job that stays changes no result: the next check removes it, or else its time to live.
   await step.run(`${title}: remove its Job`, (signal) => checks.removeJob(job, signal).then(() => "removed", explain));
   return state;
 }
 
-async function untilDecided(
-  title: string,
-  { within }: Check,
-  step: Step,
-  look: (signal: AbortSignal) => Promise<CheckState>,
-): Promise<CheckState> {
-  const decided = async (signal: AbortSignal) => {
-    const state = await look(signal);
+/** Marks answers that say nothing about the machine. Throws while the whole API is down or busy, which pauses the check's timeout. */
+async function readVerdict(machine: string, read: Read, cluster: Ports["cluster"], signal: AbortSignal): Promise<CheckState> {
+  const state = await read(withTimeout(signal, readTimeoutMs)).catch(explain);
+  if (typeof state !== "string" && !state.interrupted) return state;
+  const node = await cluster.node(machine, signal);
+  if (typeof state === "string") return { is: "not-yet", seen: `it cannot be read: ${state}`, notStarted: true };
+  // A Job that takes its machine down is evicted too.
+  return node?.ready === "true" ? { ...state, notStarted: true } : state;
+}
+
+async function untilDecided(title: string, { within }: Check, step: Step, read: Read): Promise<CheckState> {
+  const decided: Read = async (signal) => {
+    const state = await read(signal);
     // Lists show the error as what the run waits for.
     if (state.is === "not-yet") throw new Error(state.seen);
     return state;
   };
-  const unread = (error: unknown): CheckState => ({ is: "not-yet", seen: `it cannot be read: ${explain(error)}` });
   return (
-    (await step.until(title, decided, { every: "5s", within, countsOutages: true, planned: assumed })) ??
-    (await step.read(`${title}: why not`, (signal) => look(signal).catch(unread), { timeout: "2m" }))
+    (await step.until(title, decided, { every: "5s", within, planned: assumed })) ??
+    (await step.read(`${title}: why not`, read, { timeout: "2m" }))
   );
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
+import type { CheckState } from "#adapters/checks/port.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
-import { createAttention } from "#events";
+import { BusyError, createAttention } from "#events";
 import { passingChecks } from "#functions/testing/checks.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { database, load } from "./checks.ts";
@@ -115,10 +116,47 @@ describe("the checks of a pool", () => {
     expect((await ended).status).toBe("ok");
   });
 
-  test("a condition that cannot be read has failed", async () => {
+  test("a condition that cannot be read has no result", async () => {
     const { rig, upgrade } = await site({ checks: [{ ...database, when: ["after"] }] });
     Object.assign(rig.world.ports.cluster.checks ?? {}, { evaluate: () => Promise.reject(new Error("HTTP 503")) });
-    expect(await upgrade()).toEqual(failed("it cannot be read: HTTP 503"));
+    expect(await upgrade()).toEqual(failed("was not tested, because the check database has no result: after 10m, it cannot be read"));
+  });
+
+  const throttled = new BusyError({ target: machine, operation: "read Job" }, "HTTP 429", 1000);
+  test.each<[string, () => Promise<CheckState>]>([
+    ["is always throttled", () => Promise.reject(throttled)],
+    ["cannot be parsed", () => Promise.reject(new SyntaxError("Unexpected token"))],
+    ["is evicted", async () => ({ is: "failed", seen: "it was evicted", interrupted: true })],
+  ])("a Job that %s fails the run, but leaves its machine in service", async (_, jobState) => {
+    const { rig, upgrade } = await site({ checks: [{ ...load, within: "2m" }] });
+    Object.assign(rig.world.ports.cluster.checks ?? {}, { jobState });
+    expect(await upgrade()).toEqual(failed("was not tested"));
+    await inService(rig);
+  });
+
+  test("a Job that is evicted because its machine hangs has failed", async () => {
+    const { rig, box, checks, upgrade } = await site({ checks: [load] });
+    const ended = upgrade();
+    await rig.until("its Job runs", () => checks.jobs.length > 0);
+    box.hang();
+    await rig.clock.sleep(300_000);
+    for (const job of checks.jobs) job.isRemoved = true;
+    expect([await ended, box.node.unschedulable]).toEqual([failed("failed the check load"), true]);
+  });
+
+  test.each([
+    ["passed", true, "ok"],
+    ["failed", true, "failed"],
+    ["failed", false, "failed"],
+  ])("a Job that has %s is read after an outage that outlasts its timeout (throttled: %s)", async (result, isBusy, status) => {
+    const { rig, box, checks, upgrade } = await site({ checks: [{ ...load, within: "2m" }] });
+    if (result === "failed") checks.failing.set("load", "too hot");
+    const ended = upgrade();
+    await rig.until("its Job runs", () => checks.jobs.length > 0);
+    Object.assign(rig.world.api, { reachable: false, isBusy });
+    await rig.clock.sleep(600_000);
+    Object.assign(rig.world.api, { reachable: true, isBusy: false });
+    expect([(await ended).status, box.node.unschedulable]).toEqual([status, result === "failed"]);
   });
 
   test.each([

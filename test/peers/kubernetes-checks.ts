@@ -44,7 +44,7 @@ export function testChecks(site: () => { kube: Kubernetes; cluster: KubernetesCl
     const { kube, checks, doctor, grant, ...example } = exampleIn("checks/cloudnative-pg.yaml");
     const check = example.check as ConditionCheck;
     const state = (only = {}) => checks.evaluate(machine, { ...check, objects: { ...check.objects, ...only } });
-    expect(await state()).toEqual({ is: "not-yet", seen: "the cluster has no kind Cluster in postgresql.cnpg.io/v1" });
+    expect(await state()).toEqual({ is: "not-yet", seen: "the cluster has no kind Cluster in postgresql.cnpg.io/v1", notStarted: true });
     const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
     const versions = [{ name: "v1", served: true, storage: true, schema }];
     const database = (status: object) => ({

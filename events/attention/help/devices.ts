@@ -40,10 +40,10 @@ export const deviceHelp = {
     ],
   },
   "check-not-started": {
-    meaning: "One of your own checks could not start, so the machine is untested.",
-    causes: "The check's Job is invalid, or Lightsout lacks permission to create it.",
+    meaning: "One of your own checks has no result, so the machine is untested.",
+    causes: "The check is invalid, Lightsout lacks a permission, the Job was deleted or evicted, or the result could not be read.",
     steps: [
-      step("Fix the Job, or grant the permissions", "kubectl apply -f deploy/kubernetes/rbac-checks.yaml"),
+      step("Fix the check, or grant the permissions for Jobs", "kubectl apply -f deploy/kubernetes/rbac-checks.yaml"),
       step("Repeat the check", "lightsout check <machine> --only <check>"),
     ],
   },

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { firmwareUpdateRequested } from "#events";
+import { verifyStep } from "#functions/firmware/rules/journal.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { createFakeUps } from "#functions/testing/ups.ts";
 import { shows } from "../rig.ts";
@@ -28,6 +29,23 @@ describe("nothing interrupts a flash", () => {
     const guard = rig.runtime.guards.find(({ name }) => name === "firmware");
     for (const verb of ["force-off", "mains-off", "os-shutdown", "reset-controller", "flash"])
       expect(await guard.check({ ...intent, verb })).toMatchObject({ says: "wait", reason: expect.stringContaining("BMC update to 7.10") });
+  });
+
+  test("a BMC that flashes itself after its task has ended stays protected", async () => {
+    const { begin, box, rig, sent } = await startFirmwareSite({ bmc }, { facts: { outlets: 1 } });
+    const { firmware } = box;
+    firmware.plans.bmc = { ...firmware.plans.bmc, activation: "automatic" };
+    firmware.fault = "never-ends";
+    const run = await begin();
+    await rig.until("its task runs", () => firmware.tasks.length > 0);
+    firmware.tasks = firmware.tasks.map((task) => ({ ...task, state: "done" }));
+    await rig.until("the image is written", async () => (await rig.summary(run))?.step === verifyStep("BMC update to 7.10"));
+    box.bmc.silent = true;
+    await rig.say("run-cancel-requested", { run });
+    await rig.ended(run);
+    const cut = await rig.say("power-off-requested", { machine, hard: true, confirm: machine });
+    await rig.clock.sleep(5 * minutes);
+    expect([(await rig.summary(cut))?.reason, sent("mains-off")]).toEqual([expect.stringContaining("can destroy the board"), 0]);
   });
 
   test("a person can interrupt it by its name", async () => {

@@ -122,6 +122,34 @@ test("the storm rule counts a lease that is only late", async () => {
   expect(cuts()).toBe(0);
 });
 
+test("a machine that has answered since its last lease gets its patience", async () => {
+  const { box, cuts, pass } = await fastSite();
+  box.sickness.begin("dead-kubelet");
+  await pass(30);
+  box.hang();
+  await pass(200);
+  expect(cuts()).toBe(0);
+});
+
+test("no lease is late while no other lease is renewed", async () => {
+  const { pass, rig } = await fastSite();
+  for (const box of rig.world.machines()) box.isolate();
+  await pass(35);
+  expect(rig.ports.history.evidence?.late).toEqual(new Set());
+});
+
+test("a signal that was last read in an earlier boot proves no hang", async () => {
+  const { box, cuts, pass, rig } = await fastSite();
+  box.hang();
+  await pass(12);
+  await rig.ports.history.evidence?.change(name, ({ baseline, ...record }) => ({
+    ...record,
+    ...(baseline && { baseline: { ...baseline, bootId: "an earlier boot" } }),
+  }));
+  await pass(200);
+  expect(cuts()).toBe(0);
+});
+
 test("an outage of the API discards the evidence", async () => {
   const { box, pass, rig, untilCut } = await fastSite();
   box.hang();

@@ -186,6 +186,15 @@ test("a machine that dies during the question is asked about again", async () =>
   wasUntouched(rig.box);
 });
 
+test("local data that appears during the question is asked about again", async () => {
+  const rig = await start();
+  const run = await request(rig);
+  await question(rig, run);
+  rig.box.pods.push({ name: "db-0", owner: "StatefulSet/db", irreplaceable: "local-volume" });
+  expect(await approve(rig, run)).toMatch(/lose their local data: \S*db-0/);
+  wasUntouched(rig.box);
+});
+
 test("a Node that somebody else deletes meanwhile is not deleted again", async () => {
   const rig = await start();
   const run = await request(rig);

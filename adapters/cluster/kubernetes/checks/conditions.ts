@@ -21,9 +21,9 @@ export async function evaluate(access: NodeAccess, machine: string, check: Condi
   const { client, nodeOf } = access;
   const { apiVersion, kind, labels, name } = check.objects;
   const meets = compileCondition(check.condition);
-  if (typeof meets === "string") return { is: "failed", seen: `its condition is not valid: ${meets}` };
+  if (typeof meets === "string") return { is: "failed", seen: `its condition is not valid: ${meets}`, notStarted: true };
   const right = await rightToRead(client, check.objects, signal);
-  if (!right) return { is: "not-yet", seen: `the cluster has no kind ${kind} in ${apiVersion}` };
+  if (!right) return { is: "not-yet", seen: `the cluster has no kind ${kind} in ${apiVersion}`, notStarted: true };
   const query = new URLSearchParams(present({ labelSelector: labels, fieldSelector: name && `metadata.name=${name}` }));
   const place = right.namespace === undefined ? "" : `/namespaces/${right.namespace}`;
   const path = `${baseOf(apiVersion)}${place}/${right.resource}${query.size > 0 ? `?${query}` : ""}`;
@@ -42,7 +42,8 @@ export async function evaluate(access: NodeAccess, machine: string, check: Condi
     return { is: "not-yet", seen: `${check.condition.replace(/\s+/g, " ")} is not true for ${kind} ${listed(unmet)}` };
   } catch (error) {
     // Neither a missing right nor a wrong selector passes with time.
-    if ([400, 403].includes(refusal(error)?.status ?? 0)) return { is: "failed", seen: `it cannot be read: ${explain(error)}` };
+    if ([400, 403].includes(refusal(error)?.status ?? 0))
+      return { is: "failed", seen: `it cannot be read: ${explain(error)}`, notStarted: true };
     throw error;
   }
 }
