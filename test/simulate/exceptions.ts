@@ -79,7 +79,7 @@ const harmless = {
   "labels-while-off": "GPU labels stay on a machine that runs although an operator requested it off.",
 } as const;
 
-type ExceptionName = (typeof limitsOfPromises)[keyof typeof limitsOfPromises][number] | keyof typeof harmless;
+export type ExceptionName = (typeof limitsOfPromises)[keyof typeof limitsOfPromises][number] | keyof typeof harmless;
 
 export const exceptionNames = [...Object.values(limitsOfPromises).flat(), ...Object.keys(harmless)] as readonly ExceptionName[];
 
@@ -92,13 +92,14 @@ export interface ExceptionCounter {
   readonly except: (name: ExceptionName, applies: unknown) => boolean;
 }
 
-export function createExceptionCounter(): ExceptionCounter {
+export function createExceptionCounter(disabled?: ExceptionName): ExceptionCounter {
   const exceptions: ExceptionCounts = {};
   return {
     exceptions,
     except(name, applies) {
-      if (applies) exceptions[name] = (exceptions[name] ?? 0) + 1;
-      return Boolean(applies);
+      if (!applies || name === disabled) return false;
+      exceptions[name] = (exceptions[name] ?? 0) + 1;
+      return true;
     },
   };
 }

@@ -38,6 +38,11 @@ export interface Happening {
   readonly lasts: number;
   /** A random number that selects a variant, such as which run is cancelled or after how many calls a process dies. */
   readonly nth: number;
+  /**
+   * For written histories: `at` counts from the first line of the story that matches. A request that has passed its gate has the cue
+   * "<verb> is on its way to <machine>".
+   */
+  readonly cue?: RegExp;
 }
 
 /** A kind of happening. */

@@ -1,6 +1,6 @@
 import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
-import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
+import { createExceptionCounter, type ExceptionCounter, type ExceptionName } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
 import { ownFunctions } from "./own-functions.ts";
@@ -145,7 +145,7 @@ function without(order: Wanted | undefined, run: string): Wanted | undefined {
 const bootOf = (world: FakeWorld, machine: string) => Number(world.machine(machine).kernel().split("-boot-").at(-1));
 
 /** @param world returns the world, which is created after this observer because it reports to it */
-export function createObserved(now: () => number, world: () => FakeWorld, ups?: FakeUps): Observed {
+export function createObserved(now: () => number, world: () => FakeWorld, ups?: FakeUps, disabled?: ExceptionName): Observed {
   const sent: Sent[] = [];
   const runs = new Map<string, SeenRun>();
   const lastFaultAt = new Map<string, number>();
@@ -206,7 +206,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   };
 
   const observed: Observed = {
-    ...createExceptionCounter(),
+    ...createExceptionCounter(disabled),
     now,
     mistakenAt: new Map(),
     liedAt: new Map(),

@@ -23,7 +23,8 @@ import { createAllClearJudge } from "./all-clear.ts";
 import { badDayInvariants } from "./bad-days.ts";
 import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
-import type { ExceptionCounts } from "./exceptions.ts";
+import { createCues } from "./cues.ts";
+import type { ExceptionCounts, ExceptionName } from "./exceptions.ts";
 import type { PredictionCounts } from "./excuses.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
@@ -121,6 +122,10 @@ export interface SimulationOptions {
   readonly sabotage?: Sabotage;
   /** Checks only this invariant, and stops at its first violation. Default: checks all invariants until the end. */
   readonly only?: string;
+  /** The judge does not accept this exception. */
+  readonly without?: ExceptionName;
+  /** False ends the simulation with the history, and saves the hours in which the site settles. Default true. */
+  readonly settles?: boolean;
 }
 
 /**
@@ -139,13 +144,19 @@ export async function simulate(history: History, options: SimulationOptions = {}
   }
 }
 
-async function run(history: History, { only, sabotage = {} }: SimulationOptions): Promise<Result> {
+async function run(history: History, { only, sabotage = {}, settles = true, without }: SimulationOptions): Promise<Result> {
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const config = configOf(history);
   const over = new AbortController();
-  const story = createStory(() => clock.mono());
+  const cue = createCues(history.happenings, (one) => (one.at === 0 ? play(one) : scene.later(one.at, () => play(one))));
+  const story = createStory(() => clock.mono(), cue);
+  const play = (happening: Happening): void => {
+    const { happen, tell } = kindOf(happening.what);
+    story.tell("!", tell(happening));
+    happen(scene, happening);
+  };
   const violations: Violation[] = [];
   const wrong = (invariant: string, what: string | undefined) => {
     if (what === undefined || (only ?? invariant) !== invariant || violations.some((one) => one.invariant === invariant)) return;
@@ -159,10 +170,12 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     () => clock.mono(),
     () => world,
     ups,
+    without,
   );
   const world: FakeWorld = createFakeWorld(clock, {
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
+      cue(`${request.verb} is on its way to ${request.machine}`);
       const sent = observed.reached(request);
       mains?.reached(sent);
       for (const [name, judge] of Object.entries({
@@ -336,17 +349,12 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       () => true,
       () => false,
     );
-  for (const happening of history.happenings) {
+  for (const happening of history.happenings.filter((one) => !one.cue)) {
     if (!(await pass(happening.at * 1000 - clock.mono()))) break;
-    const { happen, tell } = kindOf(happening.what);
-    const play = () => {
-      story.tell("!", tell(happening));
-      happen(scene, happening);
-    };
-    if (predictions) await predictions.around(play);
-    else play();
+    if (predictions) await predictions.around(() => play(happening));
+    else play(happening);
   }
-  if (await pass(history.days * 86_400_000 - clock.mono()))
+  if ((await pass(history.days * 86_400_000 - clock.mono())) && settles)
     wrong("every state has a command that ends it, and nothing of ours is left over", await settle(scene, story, pass));
   over.abort();
   await judging;

@@ -31,7 +31,7 @@ const maxRepeats = 3;
 /** After such a pause, a repeated line is printed again. */
 const pauseMs = 20 * 60_000;
 
-export function createStory(now: () => number): Story {
+export function createStory(now: () => number, onLine?: (line: string) => void): Story {
   const lines: string[] = [];
   const before = new Map<string, { readonly times: number; readonly at: number }>();
   const tell: Story["tell"] = (who, what) => {
@@ -41,6 +41,7 @@ export function createStory(now: () => number): Story {
     const times = last && now() - last.at < pauseMs ? last.times + 1 : 1;
     before.set(alike, { times, at: now() });
     if (times <= maxRepeats) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === maxRepeats ? "  (and so on)" : ""}`);
+    onLine?.(what);
   };
   return {
     tell,

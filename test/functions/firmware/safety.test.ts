@@ -32,7 +32,7 @@ describe("nothing interrupts a flash", () => {
   });
 
   test("a BMC that flashes itself after its task has ended stays protected", async () => {
-    const { begin, box, rig, sent } = await startFirmwareSite({ bmc }, { facts: { outlets: 1 } });
+    const { begin, box, rig } = await startFirmwareSite({ bmc }, { facts: { outlets: 1 } });
     const { firmware } = box;
     firmware.plans.bmc = { ...firmware.plans.bmc, activation: "automatic" };
     firmware.fault = "never-ends";
@@ -43,9 +43,9 @@ describe("nothing interrupts a flash", () => {
     box.bmc.silent = true;
     await rig.say("run-cancel-requested", { run });
     await rig.ended(run);
-    const cut = await rig.say("power-off-requested", { machine, hard: true, confirm: machine });
-    await rig.clock.sleep(5 * minutes);
-    expect([(await rig.summary(cut))?.reason, sent("mains-off")]).toEqual([expect.stringContaining("can destroy the board"), 0]);
+    const intent = { run: "r", function: powerCycle, event: { data: {} }, machine, observed: { is: "not-done" }, verb: "mains-off" };
+    const guard = rig.runtime.guards.find(({ name }) => name === "firmware");
+    expect(await guard.check(intent)).toMatchObject({ says: "wait", reason: expect.stringContaining("BMC update to 7.10") });
   });
 
   test("a person can interrupt it by its name", async () => {

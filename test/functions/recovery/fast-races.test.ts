@@ -132,10 +132,13 @@ test("a machine that has answered since its last lease gets its patience", async
 });
 
 test("no lease is late while no other lease is renewed", async () => {
-  const { pass, rig } = await fastSite();
-  for (const box of rig.world.machines()) box.isolate();
-  await pass(35);
-  expect(rig.ports.history.evidence?.late).toEqual(new Set());
+  const { box, pass, rig } = await fastSite();
+  // A suspect keeps the controller from resting.
+  box.isolate();
+  await pass(20);
+  for (const other of rig.world.machines()) other.isolate();
+  await pass(25);
+  expect(rig.ports.history.evidence?.late).toEqual(new Set([name]));
 });
 
 test("a signal that was last read in an earlier boot proves no hang", async () => {
