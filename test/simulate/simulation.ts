@@ -150,7 +150,11 @@ async function run(history: History, { only, sabotage = {}, settles = true, with
   const store = createMemoryStore({ clock });
   const config = configOf(history);
   const over = new AbortController();
-  const cue = createCues(history.happenings, (one) => (one.at === 0 ? play(one) : scene.later(one.at, () => play(one))));
+  const cue = createCues(history.happenings, (happening) => {
+    const playNow = () => play({ ...happening, at: Math.round(clock.mono() / 1000) });
+    if (happening.at === 0) playNow();
+    else scene.later(happening.at, playNow);
+  });
   const story = createStory(() => clock.mono(), cue);
   const play = (happening: Happening): void => {
     const { happen, tell } = kindOf(happening.what);
