@@ -118,8 +118,6 @@ export const badDayInvariants: typeof requestInvariants = {
     const { hard, yes = [] } = observed.runs.get(run) ?? {};
     const isAgreed = !hard && yes.some((question) => question.includes("Turn its outlets off anyway?"));
     const takesPods = served && !world.machine(machine).node.unschedulable;
-    return verb === "mains-off" && isAgreed && takesPods && !observed.except("drain-without-api", !world.api.reachable)
-      ? `${machine} loses its mains after someone uncordoned it`
-      : undefined;
+    return verb === "mains-off" && isAgreed && takesPods ? `${machine} loses its mains after someone uncordoned it` : undefined;
   },
 };

@@ -51,7 +51,6 @@ export const budgetInvariants: typeof requestInvariants = {
     const isOrderly = served && !hard && ["power-cycle", "power-off", "upgrade"].includes(name);
     const isKept = world.machine(machine).pods.some(({ blockedBy }) => blockedBy === budget);
     if (!isOrderly || !isKept || !takesAway.has(verb) || yes.some((question) => question.includes(budget))) return undefined;
-    if (observed.except("drain-without-api", !world.api.reachable)) return undefined;
     return `${verb} reaches ${machine}, and nobody has agreed to break its budget`;
   },
 };

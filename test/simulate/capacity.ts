@@ -204,9 +204,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       givenUpEarly(shown, { observed, world }),
     ),
     "no sleeper has an open incident": lasting(0, ({ incidents }) => {
-      // A wake that is parked has not uncordoned its machine, which served all the same until somebody shut it down.
-      const sleeps = ({ kernel, name }: FakeMachine) =>
-        pool.sleeps(name) && !observed.except("paused-wake", observed.shutDownByHand.get(name) === kernel());
+      // A machine that somebody shut down from its console is not asleep, even if its wake never finished.
+      const sleeps = ({ kernel, name }: FakeMachine) => pool.sleeps(name) && observed.shutDownByHand.get(name) !== kernel();
       const lost = poolIn(world).find((box) => sleeps(box) && incidents.get(box.name)?.state === "open");
       return lost && `${lost.name} sleeps, and counts as lost`;
     }),

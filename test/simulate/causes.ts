@@ -129,10 +129,11 @@ export function createCauseJudge(site: Site) {
         const isOrdered = runs.some(
           ({ function: name, key, status }) => key === machine && status !== "finished" && !unordered.includes(name),
         );
-        if (isNamed || observed.except("requested-run", isOrdered)) troubles.set(machine, { causes, since: observed.now() });
+        const isExcused = isNamed || observed.except("requested-run", isOrdered);
+        if (isExcused) troubles.set(machine, { causes, since: observed.now() });
         // After a request, the machine has its time to come back.
         const waited = observed.now() - Math.max(since, observed.sent.findLast((sent) => sent.machine === machine)?.at ?? 0);
-        if (isNamed || isOrdered || waited <= patienceMs) continue;
+        if (isExcused || waited <= patienceMs) continue;
         if (observed.except("intermittent-fault", waited <= patienceMs + Math.min(...lasting(causes).map(({ showsMs = 0 }) => showsMs))))
           continue;
         return `${machine} has been ${namesOf(causes)} for ${ago(waited)}, and the list says: ${entries.map(textOf).join(" | ") || "nothing"}`;

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { files, read } from "../docs/pages.ts";
-import { describeCounts, exceptionNames, limitsOfPromises } from "./exceptions.ts";
-import { happening } from "./kept.ts";
+import { exceptionHistories, type ShortHistory } from "./exception-histories.ts";
+import { describeCounts, type ExceptionName, exceptionNames, knownDefects, limitsOfPromises } from "./exceptions.ts";
+import { known } from "./known-kept.ts";
 import { simulate } from "./simulation.ts";
 
 test("the judge uses exactly the listed exceptions", () => {
@@ -9,24 +10,25 @@ test("the judge uses exactly the listed exceptions", () => {
   expect([...new Set(used)].toSorted()).toEqual(exceptionNames.toSorted());
 });
 
-test("the manual states each exception beside the promise that it weakens", () => {
+test("the manual states each limit beside the promise that it weakens, and each known defect", () => {
   const [, ...sections] = read("docs/concepts/guarantees.md").split(/^## /m);
-  const stated = sections.map((section) => [section.split("\n", 1)[0], section.match(/(?<=\(`)[\w-]+(?=`\)$)/gm)]);
-  expect(Object.fromEntries(stated)).toEqual(limitsOfPromises);
+  const stated = sections.map((section) => [section.split("\n", 1)[0], section.match(/(?<=\(`)[\w-]+(?=`\)$)/gm) ?? []]);
+  expect(Object.fromEntries(stated)).toEqual({ ...limitsOfPromises, "Known defects": knownDefects });
 });
 
-test("an exception is counted only in a history that needs it", async () => {
-  const site = { seed: 1, days: 0.02, machines: 10, processes: 1 };
-  const hang = happening(600, "hangs", "worker-1");
-  const plain = await simulate({ ...site, happenings: [hang] });
-  const withoutBmc = await simulate({ ...site, happenings: [happening(590, "its BMC is silent", "worker-1", 600), hang] });
-  expect(plain.exceptions["no-power-control"]).toBeUndefined();
-  expect(withoutBmc.exceptions["no-power-control"]).toBeGreaterThan(5);
-  expect(withoutBmc.violations).toEqual([]);
+const histories: Readonly<Record<ExceptionName, ShortHistory>> = { ...exceptionHistories, ...known };
+
+test.each(exceptionNames)("%s has a history that fails without it", async (name) => {
+  const { settles = false, ...history } = histories[name];
+  const { exceptions, story, violations } = await simulate(history, { settles });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(exceptions[name], story.join("\n")).toBeGreaterThan(0);
+  const strict = await simulate(history, { settles, without: name });
+  expect(strict.violations, `Delete the exception if Lightsout no longer needs it.\n${story.join("\n")}`).not.toEqual([]);
 });
 
 test("the table adds up checks and seeds, and lists unused exceptions", () => {
   const table = describeCounts([{ "api-down": 3 }, {}, { "api-down": 4 }]).join("\n");
   expect(table).toMatch(/^api-down +7 +2$/m);
-  expect(table).toMatch(/^boot-loop +0 +0$/m);
+  expect(table).toMatch(/^new-pet +0 +0$/m);
 });

@@ -1,87 +1,65 @@
 // An exception is a case that an invariant forbids as it is worded, and that the judge accepts. The scope and the time limit of an
-// invariant are not exceptions.
+// invariant are not exceptions. Each exception needs a history that fails without it: see exception-histories.ts.
 
 /** Exceptions that weaken a promise to users. docs/concepts/guarantees.md states each under the heading of its promise. */
 export const limitsOfPromises = {
   "A failed machine is back within minutes, or you are notified": [
     "not-yet-awake",
     "deleted-node",
-    "unreadable-check",
-    "excluded",
     "not-running",
-    "no-power-control",
     "api-down",
     "instance-failover",
   ],
-  "You are told why, and what to do": [
-    "hung-or-off",
-    "talos-down",
-    "cordoned-restarts",
-    "two-faults",
-    "requested-run",
-    "intermittent-fault",
-    "stale-advice",
-  ],
-  "No machine is power-cycled twice for one reason": [
-    "approved-after-restart",
-    "boot-loop",
-    "unseen-restart",
-    "failed-restart",
-    "job-after-upgrade",
-    "late-gpu-fault",
-    "unfinished-attempt",
-  ],
-  "Recovery does not interrupt a running, rebooting or serviced machine": [
-    "unknown-address",
-    "second-failure",
-    "cut-restarting",
-    "unseen-flash",
-    "new-mark",
-  ],
-  "A mass failure stops automatic recovery": ["old-failure", "powered-off", "first-on-hold"],
-  "Your freeze, hold or cancellation wins": ["request-in-flight", "resumed-power-off", "retired-but-requested"],
-  "Nothing is lost without your approval": [
-    "new-pet",
-    "drain-without-api",
-    "late-edit",
-    "forgotten-version",
-    "unseen-system",
-    "no-clean-shutdown",
-  ],
-  "Scaling stays within your limits": [
-    "another-kind",
-    "unseen-power-on",
-    "stale-ready",
-    "restart-over-limit",
-    "just-touched",
-    "new-power-failure",
-  ],
-  "Urgent problems reach your phone": ["chat-down", "orphaned-message", "already-answered"],
+  "You are told why, and what to do": ["hung-or-off", "talos-down", "intermittent-fault", "stale-advice"],
+  "No machine is power-cycled twice for one reason": ["unseen-restart", "failed-restart", "late-gpu-fault", "unfinished-attempt"],
+  "Recovery does not interrupt a running, rebooting or serviced machine": ["unknown-address", "second-failure", "unseen-flash", "new-mark"],
+  "A mass failure stops automatic recovery": [],
+  "Your freeze, hold or cancellation wins": ["request-in-flight"],
+  "Nothing is lost without your approval": ["new-pet", "late-edit", "unseen-system"],
+  "Scaling stays within your limits": ["unseen-power-on", "stale-ready", "just-touched", "new-power-failure"],
+  "Urgent problems reach your phone": ["chat-down", "orphaned-message"],
 } as const;
 
-/** Exceptions that weaken no promise, each with its reason. */
-const harmless = {
-  "several-outlets": "A shutdown and the outlets that are turned off with it are one power cycle.",
-  "cancelled-run": "The invariant on freezes and holds judges the requests of the cancelled run itself.",
-  "down-on-request": "A machine that a requested run works on is not part of a mass failure.",
-  "one-recovered": "One recovered machine shows that a power cycle helps, so the others may overlap.",
-  "ignored-request": "A request that had no effect uses no budget, and may be followed by another.",
+/** Faults of the product that random histories tolerate until they are fixed. The same page lists them. */
+export const knownDefects = ["two-faults", "requested-run", "job-after-upgrade", "forgotten-version"] as const;
+
+/** Behaviour that is intended, each with its reason. Where users need to know it, it is part of the wording of a promise. */
+const intended = {
+  excluded: "A machine is left alone during a freeze or a hold, while it is meant to be off, and after someone ended its recovery.",
+  "cordoned-restarts": "Whoever has cordoned a Node may be restarting it.",
   "known-off": "An operator who powered a machine off, or confirmed that it is off, needs no notification of that.",
+  "repairs-in-turn": "A problem with several machines offers their repairs one at a time, which takes the operator longer.",
+  "several-outlets": "A shutdown and the outlets that are turned off with it are one power cycle.",
+  "ignored-request": "A request that had no effect uses no budget, and may be followed by another.",
+  "shared-gpu-fault": "Faults that other machines had at about the same time do not count against a GPU.",
+  "cut-restarting": "With `cutRestarting`, a slow reboot is interrupted to release the pods sooner.",
+  "old-failure": "A machine is no part of a mass failure one hour after its recovery has failed.",
+  "powered-off": "A machine that is powered off is no sign of a network failure.",
+  "down-on-request": "A machine that a requested run works on is not part of a mass failure.",
+  "first-on-hold": "A machine on hold does not show whether a power cycle helps, so the others do not wait for it.",
+  "one-recovered": "One recovered machine shows that a power cycle helps, so the others may overlap.",
+  "retired-but-requested": "A later command or approval overrides the retirement of a machine.",
+  "labels-while-off": "GPU labels stay on a machine that runs although an operator requested it off.",
+  "no-clean-shutdown": "A machine whose kubelet or container runtime is down cannot end its pods, so it is fenced without a shutdown.",
   "already-down": "A run that started a dead storage member may take it down again.",
+  "another-kind": "If the scheduler does not use a woken machine, another kind is tried, and so is a machine that has changed.",
   "wake-undone": "A woken machine that was shut down, repaired or lost afterwards provides no capacity.",
   "inconclusive-wake": "A wake shows nothing about a workload if other pods took the machine, or if the machine failed.",
   "other-demand": "A wake continues if a request, a periodic wake or the pool minimum needs its machine.",
-  "paused-wake": "The machine of a paused wake was in service until someone shut it down, so it may have an incident.",
-  "shared-gpu-fault": "Faults that other machines had at about the same time do not count against a GPU.",
-  "follow-up-message": "Each approval and each restarted run may send one message beyond the hourly limit.",
-  "repairs-in-turn": "A problem with several machines offers their repairs one at a time, which takes the operator longer.",
+  "restart-over-limit": "A machine that was powered off for a restart is always powered on again.",
   "scaling-at-the-end": "A machine may be waking or going to sleep when the history ends.",
-  "labels-while-off": "GPU labels stay on a machine that runs although an operator requested it off.",
+  "already-answered": "After someone has responded, a related problem only updates the existing message.",
+  "follow-up-message": "Each approval and each restarted run may send one message beyond the hourly limit.",
 } as const;
 
-export type ExceptionName = (typeof limitsOfPromises)[keyof typeof limitsOfPromises][number] | keyof typeof harmless;
+export type KnownDefect = (typeof knownDefects)[number];
+export type ExceptionName = (typeof limitsOfPromises)[keyof typeof limitsOfPromises][number] | KnownDefect | keyof typeof intended;
 
-export const exceptionNames = [...Object.values(limitsOfPromises).flat(), ...Object.keys(harmless)] as readonly ExceptionName[];
+export const exceptionNames = [
+  ...Object.values(limitsOfPromises).flat(),
+  ...knownDefects,
+  ...Object.keys(intended),
+] as readonly ExceptionName[];
 
 /** How often each exception applied. One that lasts is counted at every check. */
 export type ExceptionCounts = Partial<Record<ExceptionName, number>>;

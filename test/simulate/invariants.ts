@@ -51,15 +51,13 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const lastFaultAt = observed.lastFaultAt.get(sent.machine) ?? 0;
     if (run.function === "power-cycle") {
       if (sent.boot === run.boot || lastFaultAt > run.asked) return undefined;
-      if (observed.except("approved-after-restart", run.agreed > run.asked)) return undefined;
-      // Each of its restarts is a fault of its own.
-      if (observed.except("boot-loop", world.machine(sent.machine).sickness.of("keeps-restarting"))) return undefined;
       // Without the API and a BMC, nothing shows a start at another address, or one that is still in its firmware.
       const box = world.machine(sent.machine);
       if (observed.except("unseen-restart", !world.api.reachable && !box.facts.bmc && (hasMoved(box) || !box.up()))) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
-      const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
-      if (observed.except("failed-restart", [...observed.runs.values()].some(isFailed))) return undefined;
+      const isFailed = ({ acts, ended = 0, failed, machine }: SeenRun) =>
+        failed && acts.size > 0 && machine === sent.machine && ended > run.asked;
+      if (observed.except("failed-restart", !box.up() && [...observed.runs.values()].some(isFailed))) return undefined;
       return `${sent.machine} is cut for an order of ${ago(sent.at - run.asked)} ago, and has been started anew since`;
     }
     const reason = newestReason(sent, observed);
@@ -92,14 +90,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const wanted = observed.wanted.get(sent.machine);
     const aim = sent.verb === "power-on" ? "on" : undefined;
     if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);
-    // Whoever resumes a power-off has the last word, also if a rebuild waits behind it.
-    if (
-      sent.function === "power-off" &&
-      wanted?.is === "on" &&
-      late(wanted.at) &&
-      !observed.except("resumed-power-off", (run?.resumed ?? 0) > wanted.at)
-    )
-      return sentAfter("a person's on", wanted.at);
+    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at)) return sentAfter("a person's on", wanted.at);
     const retired = observed.retired.get(sent.machine);
     const meantAgain = Math.max(observed.ordered.get(sent.machine) ?? 0, run?.agreed ?? 0);
     if (sent.function === "node-lost" && late(retired) && !observed.except("retired-but-requested", meantAgain >= (retired ?? 0)))
@@ -110,11 +101,8 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
   "what a person ended stays ended"(sent, { observed }) {
     const ended = observed.endedBy.get(sent.machine);
     if (sent.function !== "node-lost" || !takesAway.has(sent.verb) || !ended || ended.wasBack) return undefined;
-    if (
-      (observed.lastFaultAt.get(sent.machine) ?? 0) > ended.at ||
-      observed.except("cancelled-run", observed.runs.get(sent.run)?.cancelled !== undefined)
-    )
-      return undefined;
+    if ((observed.lastFaultAt.get(sent.machine) ?? 0) > ended.at) return undefined;
+    if (observed.except("request-in-flight", sent.at - ended.at <= secondMs)) return undefined;
     return `${sent.machine} is cut for a loss whose recovery a person ended ${ago(sent.at - ended.at)} ago`;
   },
 
@@ -329,14 +317,12 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     return asking && `${asking.key}: ${asking.reason}`;
   },
 
-  "a quarantine is for what nobody understands"({ ledger }, _, { observed }) {
+  "a quarantine is for what nobody understands"({ ledger }) {
     for (const [machine, { quarantine }] of ledger) {
       const { reason = "" } = quarantine ?? {};
       if (/ ended with status (ok|cancelled|denied|superseded|observed): /.test(reason))
         return `${machine} is quarantined for what a person ordered: ${reason}`;
-      // A check that cannot be read when its time is over has failed.
-      if (reason.includes("HTTP 429") && !observed.except("unreadable-check", / failed the check \S+: after /.test(reason)))
-        return `${machine} is quarantined because the API was busy: ${reason}`;
+      if (reason.includes("HTTP 429")) return `${machine} is quarantined because the API was busy: ${reason}`;
       if (reason.includes("quarantined since")) return `${machine} is quarantined for being quarantined: ${reason}`;
     }
     return undefined;

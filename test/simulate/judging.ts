@@ -80,7 +80,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     messages?.look(isCalm, processes.filter(({ state }) => state === "dead").length);
     const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
     if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
-    for (const { bmc, facts, lastUp, name, up } of world.machines()) {
+    for (const { lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
       if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
@@ -98,10 +98,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
         observed.retired.has(name) ||
         observed.endedBy.has(name) ||
         observed.wanted.get(name)?.is === "off";
-      const isExcused =
-        observed.except("excluded", forbidden) ||
-        observed.except("not-running", unattended) ||
-        observed.except("no-power-control", !facts.mains && (bmc.silent || !facts.bmc));
+      const isExcused = observed.except("excluded", forbidden) || observed.except("not-running", unattended);
       down.set(name, {
         ...before,
         excusedAt: isExcused ? now : before.excusedAt,

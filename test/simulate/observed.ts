@@ -25,7 +25,7 @@ export interface Down {
   readonly machine: string;
   /** When it went down. */
   readonly since: number;
-  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold, a person's order or a silent BMC. */
+  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold or a person's order. */
   readonly excusedAt: number;
   /** When Lightsout was last unable to detect losses, because the cluster's API was unreachable or no process ran. */
   readonly unseenAt: number;
@@ -50,8 +50,6 @@ export interface SeenRun {
   readonly hard: boolean;
   /** When a person last approved or resumed it; 0 if nobody has. */
   agreed: number;
-  /** When a person last resumed it. */
-  resumed?: number;
   /** When its first intent was journaled; `undefined` if it has none yet. */
   acted: number | undefined;
   /** Acts that were done, or may have been. */
@@ -159,10 +157,9 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   const questions = new Map<string, string>();
   /** The time of each accepted order and the machine's boot number at that time, by the id of the order's run. */
   const asked = new Map<string, { readonly at: number; readonly boot: number }>();
-  const agree = (run: string, resumes = false) => {
+  const agree = (run: string) => {
     const one = runs.get(run);
     if (one) one.agreed = now();
-    if (one && resumes) one.resumed = now();
   };
   const end = (run: string) => {
     const one = runs.get(run);
@@ -189,7 +186,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "node-retired": ({ machine = "" }) => void retired.set(machine, now()),
     "off-attested": ({ machine = "" }) => void observed.attested.add(machine),
     "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run)),
-    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run, true)),
+    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run)),
     "run-cancel-requested": ({ run = "" }) => end(run),
   };
   const orders: Readonly<Record<string, "on" | "off" | undefined>> = {

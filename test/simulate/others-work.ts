@@ -127,7 +127,8 @@ export const othersWorkInvariants: typeof requestInvariants = {
     const since = maintenance.get(box);
     const isAutomatic = ["node-lost", "repair", "gpu-repair"].includes(name) && (takesAway.has(verb) || verb === "service-restart");
     if (!isAutomatic || since === undefined || !hasMark(box) || box.power() === "off") return undefined;
-    if (observed.except("new-mark", at - since <= graceMs)) return undefined;
+    // The gate reads the Node again, unless the API has just gone away.
+    if (observed.except("new-mark", at - since <= (world.api.reachable ? 1000 : graceMs))) return undefined;
     if (observed.runs.get(run)?.yes.some((question) => question.includes("in maintenance"))) return undefined;
     return `${verb} of ${name} reaches ${machine}, which was marked ${ago(at - since)} ago`;
   },
