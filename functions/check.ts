@@ -15,7 +15,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "check",
-    revision: 2,
+    revision: 3,
     on: checkRequested,
     uses: ["inventory", "cluster", "talos", "baselines", "restrictions"],
     acts: ["cordon"],

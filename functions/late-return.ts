@@ -16,7 +16,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "late-return",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: nodeReturnedLate,
     uses: nodeLost.uses as readonly (keyof Ports)[],
