@@ -18,7 +18,11 @@ test("the manual states each limit beside the promise that it weakens, and each 
 
 const histories: Readonly<Record<ExceptionName, ShortHistory>> = { ...exceptionHistories, ...known };
 
-test.each(exceptionNames)("%s has a history that fails without it", async (name) => {
+test("each exception has a history", () => {
+  expect(Object.keys(histories).toSorted()).toEqual(exceptionNames.toSorted());
+});
+
+test.each(Object.keys(histories) as ExceptionName[])("the history of %s fails without that exception", async (name) => {
   const { settles = false, ...history } = histories[name];
   const { exceptions, story, violations } = await simulate(history, { settles });
   expect(violations, story.join("\n")).toEqual([]);
