@@ -80,7 +80,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     messages?.look(isCalm, processes.filter(({ state }) => state === "dead").length);
     const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
     if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
-    for (const { lastUp, name, up } of world.machines()) {
+    for (const { facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
       if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
