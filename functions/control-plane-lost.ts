@@ -8,8 +8,10 @@ import { forceOff, stayOff } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { type Adapt, unlessNeedless } from "./fragments/steps.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { inAnyBoot } from "./fragments/takes-pods.ts";
 import { bootTimeout } from "./probes/lost.ts";
 import { askQuorum, type QuorumPorts } from "./probes/quorum.ts";
+import { type Agents, agentsIn, agentsStep } from "./rules/journals.ts";
 import { isCutByOutlets } from "./rules/mains.ts";
 import { defineRunbook } from "./runbook.ts";
 
@@ -25,7 +27,7 @@ export default defineRunbook(
       after: finishingRestart.after,
       async finish(run) {
         await bringBack(run);
-        await finishRecovery(run.machine, run.step, run.ports);
+        await finishRecovery(run.machine, agentsIn(run.entries), run.step, run.ports);
         return { is: "done" };
       },
     },
@@ -54,6 +56,7 @@ export default defineRunbook(
     const { machine } = event.data;
     // Later recoveries find it in the journal, and know that this boot has had its power cycle.
     const bootId = await step.read("note its boot id", () => event.data.bootId);
+    const agents = await step.read(agentsStep, () => inAnyBoot(event.data.daemonSets ?? []));
     const whileSilent: Adapt = (act) => unlessNeedless(async (signal) => whyNeedless(machine, await askQuorum(ports, signal)) ?? null, act);
     const { code, result, seen } = isCutByOutlets(ports.inventory.machine(machine))
       ? await cutMains(machine, step, ports, { first: whileSilent })
@@ -68,7 +71,7 @@ export default defineRunbook(
     await untilItResponds(machine, step, ports);
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, bootId);
-    await finishRecovery(machine, step, ports);
+    await finishRecovery(machine, agents, step, ports);
     step.endsAs(undefined, result === "already" ? "it was found off, and was powered on" : "it was power-cycled");
     return undefined;
   },
@@ -85,9 +88,9 @@ async function untilItResponds(machine: string, step: Step, ports: QuorumPorts):
   });
 }
 
-/** Runs the site's checks, and removes the cordon of an earlier recovery, if there is one. */
-async function finishRecovery(machine: string, step: Step, ports: RestartPorts["ports"]): Promise<void> {
-  const finishChecks = await checkRecovered(machine, step, ports);
+/** Checks the DaemonSets, runs the site's checks, and removes the cordon of an earlier recovery, if there is one. */
+async function finishRecovery(machine: string, agents: Agents, step: Step, ports: RestartPorts["ports"]): Promise<void> {
+  const finishChecks = await checkRecovered(machine, agents, step, ports);
   await uncordon(machine, step, ports);
   await finishChecks();
 }

@@ -41,7 +41,8 @@ export default defineRunbook(
       }
     }
 
-    for (const { bootId, machine } of lost) await step.emit(childStepOf(machine), controlPlaneLost, { machine, bootId });
+    for (const { bootId, daemonSets, machine } of lost)
+      await step.emit(childStepOf(machine), controlPlaneLost, { machine, bootId, daemonSets });
     const children = machines.map((machine) => ({ machine, name: childStepOf(machine), event: controlPlaneLost }));
     const ends = await endsOf("wait for the control planes", children, "3d", step, ports);
     const failures = children.flatMap(({ machine, name }) => {

@@ -47,7 +47,7 @@ export const etcdRestoreRequested = defineEvent("etcd-restore-requested", {
   key: () => "cluster",
 });
 
-const lostControlPlane = z.strictObject({ machine, bootId: z.string().nullable() });
+const lostControlPlane = z.strictObject({ machine, bootId: z.string().nullable(), daemonSets: z.array(z.string()).optional() });
 
 /** The Kubernetes API is down, no etcd member reports a leader, and these control planes do not respond. `questions` need approval. */
 export const quorumLost = defineEvent("quorum-lost", {
@@ -57,5 +57,5 @@ export const quorumLost = defineEvent("quorum-lost", {
   key: () => "cluster",
 });
 
-/** A control plane does not respond while etcd has no quorum. `bootId` is the last that its Node reported. */
+/** A control plane does not respond while etcd has no quorum. `bootId` and `daemonSets` are from when its Node was last Ready. */
 export const controlPlaneLost = defineEvent("control-plane-lost", { schema: lostControlPlane, key: (data) => data.machine });

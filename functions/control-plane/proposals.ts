@@ -27,7 +27,7 @@ import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 /** How long after a proposal that came to nothing the next one may follow. */
 const retryMs = 5 * 60_000;
 
-type Proposed = { machine: string; bootId: string | null; questions: string[]; covers: string[] };
+type Proposed = { machine: string; bootId: string | null; daemonSets: string[]; questions: string[]; covers: string[] };
 
 /** The act with which `control-plane-lost` would begin. */
 const firstAct = (machine: string, spec: FunctionSpec, source: string): ActIntent => ({
@@ -105,9 +105,9 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
         members[machine] = { ...state, note: asked };
         continue;
       }
-      const bootId = (await lastNodeRecord.get(store, machine))?.bootId ?? null;
+      const { bootId = null, daemonSets = [] } = (await lastNodeRecord.get(store, machine)) ?? {};
       const covers = asked.flatMap((verdict) => approvalItems(verdict.guard, verdict));
-      machines.push({ machine, bootId, questions: asked.map(({ reason }) => reason), covers });
+      machines.push({ machine, bootId, daemonSets: [...daemonSets], questions: asked.map(({ reason }) => reason), covers });
     }
     if (machines.length === 0) return { ...outage, members };
 

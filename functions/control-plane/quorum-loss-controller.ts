@@ -1,8 +1,9 @@
-import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
+import { type Cluster, type NodeView, workloadOf } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   createSeenHealthy,
   healthyRecord,
+  ignoreDeviceFailure,
   isSameJson,
   milliseconds,
   type Runs,
@@ -45,23 +46,35 @@ export function quorumLossController(
   /** Since when each machine has been in its state, and when it was last read, on the monotonic clock. */
   const states = new Map<string, { readonly is: MemberSeen["is"]; readonly since: number; readonly readAt: number }>();
   const nodes = new Map<string, NodeView>();
-  let witnessReadAt = Number.NEGATIVE_INFINITY;
+  let readAt = Number.NEGATIVE_INFINITY;
 
   const factsOf = (node: NodeView | undefined) => node && [node.bootID, node.ready, maintenanceMarks(node, site)];
 
   const storeNode = async (machine: string, node: NodeView): Promise<void> => {
     const last = await lastNodeRecord.inPicture(picture, machine);
     const isNewBoot = node.ready === "true" && node.bootID !== last?.bootId;
-    const boot = isNewBoot ? { bootId: node.bootID, readyAt: clock.now() } : last;
+    const boot = isNewBoot ? { ...last, bootId: node.bootID, readyAt: clock.now() } : last;
     const next = boot && { ...boot, marks: maintenanceMarks(node, site) };
     if (next && !isSameJson(next, last ?? null)) await lastNodeRecord.change(store, machine, () => next);
   };
 
-  const storeWitness = async (): Promise<void> => {
-    if (ports.policy.quorumLoss !== "power-cycle" || clock.mono() - witnessReadAt < resyncMs) return;
+  const storeDaemonSets = async (machine: string, signal: AbortSignal): Promise<void> => {
+    const pods = await cluster.pods(machine, signal).catch(ignoreDeviceFailure);
+    if (!pods) return;
+    const daemonSets = pods.filter(({ daemonSet, deleting, ready }) => daemonSet && ready && !deleting).map(workloadOf);
+    await lastNodeRecord.change(store, machine, (last) =>
+      !last || isSameJson(last.daemonSets ?? [], daemonSets) ? undefined : { ...last, daemonSets },
+    );
+  };
+
+  /** Stores the facts that no watch announces. */
+  const storeReadings = async (signal: AbortSignal): Promise<void> => {
+    if (clock.mono() - readAt < resyncMs) return;
+    readAt = clock.mono();
+    for (const [machine, { ready }] of nodes) if (ready === "true") await storeDaemonSets(machine, signal);
+    if (ports.policy.quorumLoss !== "power-cycle") return;
     const hasWitness = (await askWorkers(ports)).withApi.length > 0;
     await workerWitnessRecord.change(store, (stored) => (stored === hasWitness ? undefined : hasWitness));
-    witnessReadAt = clock.mono();
   };
 
   const endOutage = async (): Promise<void> => {
@@ -120,7 +133,7 @@ export function quorumLossController(
       const etcd = await lastEtcdReading(runtime);
       if (seen.reachable && !(etcd && quorumLoss(etcd))) {
         await endOutage();
-        await storeWitness();
+        await storeReadings(signal);
         return undefined;
       }
       await followOutage(signal);

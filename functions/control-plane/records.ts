@@ -41,6 +41,8 @@ export interface LastNode {
   readonly bootId: string;
   readonly readyAt: number;
   readonly marks: readonly MaintenanceMark[];
+  /** The DaemonSets that were ready on it at the last reading. */
+  readonly daemonSets?: readonly string[];
 }
 
 export const lastNodeRecord = machineRecord<LastNode>("seen", "control-plane-node.");

@@ -263,3 +263,19 @@ test("readiness asks if nothing could confirm the outage", async () => {
   await alone.pass(10);
   expect((await alone.status()).unprotected).toMatchObject([{ state: "ask", reason: expect.stringContaining("could confirm") }]);
 });
+
+test.each([
+  [false, "ok"],
+  [true, "failed"],
+])("a recovered control plane needs the DaemonSets that were ready before (broken: %s)", async (notReady, status) => {
+  const site = await startSite({ names: one, ofSite: automatic });
+  const agent = { name: "flannel-a", namespace: "kube-system", owner: "DaemonSet/flannel", daemonSet: true };
+  const box = Object.assign(site.world.machine("cp-1"), { pods: [agent] });
+  await site.pass(10);
+  box.hang();
+  box.pods = [{ ...agent, notReady }];
+  await site.pass(45);
+  expect(cuts(site)).toEqual([1]);
+  expect(await runsOf(site, "control-plane-lost")).toMatchObject([{ reason: expect.stringMatching(`^${status}`) }]);
+  expect((await site.status()).problems.some(({ why = "", what }) => `${what} ${why}`.includes("kube-system/flannel"))).toBe(notReady);
+});
