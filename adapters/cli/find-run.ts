@@ -19,7 +19,10 @@ export async function findRun(shell: Shell, given: string): Promise<RunSummary> 
   return found;
 }
 
-/** Like `findRun`, but a machine's name means its only unfinished run. With `orLatest`, a machine without any gives its latest run. */
+/**
+ * Like `findRun`, but a machine's name means its only unfinished run. With `orLatest`, a machine without any gives the run
+ * that asks about it together with other machines, or else its latest run.
+ */
 export async function findRunOrMachine(shell: Shell, given: string, { orLatest = false } = {}): Promise<RunSummary> {
   const byId = await lookUp(shell, given);
   const isFound = !(byId instanceof Failure);
@@ -29,13 +32,18 @@ export async function findRunOrMachine(shell: Shell, given: string, { orLatest =
   throw new Failure("failed", `${byId.message}, and no machine has that name`, { code: byId.code, hint: "`lightsout runs` lists them" });
 }
 
+const readQuestions = async (shell: Shell): Promise<Question[]> =>
+  (await shell.client.get<{ questions: Question[] }>("/v1/questions")).questions;
+
+const isAbout = ({ machine, machines = [] }: Question, name: string): boolean => machine === name || machines.includes(name);
+
 /** Finds the open question of a run, or the only one about a machine. */
 export async function findQuestion(shell: Shell, given: string): Promise<Question> {
-  const { questions } = await shell.client.get<{ questions: Question[] }>("/v1/questions");
+  const questions = await readQuestions(shell);
   const exact = questions.filter(({ run }) => run === given);
   const byId = exact.length > 0 ? exact : questions.filter(({ run }) => given !== "" && run.startsWith(given));
   const isMachine = await meansMachine(shell, given, byId[0]);
-  const found = isMachine ? questions.filter(({ machine }) => machine === given) : byId;
+  const found = isMachine ? questions.filter((question) => isAbout(question, given)) : byId;
   const [first] = found;
   if (!first) {
     const message = isMachine
@@ -79,6 +87,8 @@ async function findRunOf(shell: Shell, machine: string, orLatest: boolean): Prom
   const { runs } = await shell.client.get<{ runs: RunSummary[] }>(`/v1/runs?machine=${segment(machine)}&limit=20`);
   const unfinished = runs.filter(({ status }) => status !== "finished");
   if (unfinished.length > 1) throw ambiguous(`${machine} has several unfinished runs`, unfinished);
+  const asking = orLatest && unfinished.length === 0 && (await readQuestions(shell)).find(({ machines }) => machines?.includes(machine));
+  if (asking) return findRun(shell, asking.run);
   const found = unfinished[0] ?? (orLatest ? runs[0] : undefined);
   if (found) return found;
   throw new Failure("failed", `${machine} has no ${orLatest ? "runs" : "unfinished run"}`, {

@@ -272,6 +272,8 @@ export interface Question {
   readonly run: string;
   readonly function: string;
   readonly machine?: string;
+  /** The control planes that one approval recovers while the Kubernetes API is down. */
+  readonly machines?: readonly string[];
   readonly step: string;
   /** The display title of `step`, if it has one. */
   readonly title?: string;

@@ -21,7 +21,7 @@ import type { Ports } from "../define.ts";
 import { restoresQuorum } from "../rules/acts.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
-import { type ApiOutage, lastNodeRecord, type MemberState } from "./records.ts";
+import { type ApiOutage, lastNodeRecord, type MemberState, recoveringNote } from "./records.ts";
 import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 
 /** How long after a proposal that came to nothing the next one may follow. */
@@ -56,7 +56,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     const summary = await runs.get(proposal.run, "cluster");
     const end = (await ports.childRuns.ended(proposal.run, childStepOf(machine), controlPlaneLost)) ?? (summary && outcomeOfRun(summary));
     if (summary?.status === "asking") return `its power cycle needs your approval: lightsout approve ${proposal.run}`;
-    if (end?.status === "parked" || (summary && !end)) return `run ${proposal.run} is recovering it`;
+    if (end?.status === "parked" || (summary && !end)) return recoveringNote(proposal.run);
     if (end && isEndedByPerson({ ...end, status: end.status })) return `an operator stopped its recovery (run ${proposal.run})`;
     return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
   };
@@ -116,7 +116,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     await bus.publish(quorumLost, { machines }, { id, source });
     const proposal = { run: runIdOf(site, parent.id, source, id), at: clock.now() };
     for (const { machine, state } of silent.filter((one) => machines.some(({ machine }) => machine === one.machine)))
-      members[machine] = { ...state, proposal, note: `run ${proposal.run} is recovering it` };
+      members[machine] = { ...state, proposal, note: recoveringNote(proposal.run) };
     return { ...outage, members, proposals: outage.proposals + 1 };
   };
 }

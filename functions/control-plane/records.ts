@@ -60,6 +60,9 @@ export interface MemberState {
   readonly proposal?: { readonly run: string; readonly at: number };
 }
 
+/** The note of a control plane whose recovery is under way. */
+export const recoveringNote = (run: string): string => `run ${run} is recovering it`;
+
 /** The control planes during an outage of the API. The record is deleted when the API responds again. */
 export interface ApiOutage {
   /** Wall clock milliseconds. */

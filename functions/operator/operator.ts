@@ -5,6 +5,7 @@ import {
   type AttentionEntry,
   acceptedTypes,
   type Bucket,
+  builtinTypeOf,
   definitionOf,
   type Entry,
   encodeToken,
@@ -15,6 +16,7 @@ import {
   LightsoutError,
   machineIdentified,
   planEvent,
+  quorumLost,
   type RunSummary,
   type RuntimeContext,
   readJournal,
@@ -28,6 +30,7 @@ import {
   withTitle,
 } from "#events";
 import { createBaselines } from "../baseline/baselines.ts";
+import type { QuorumPlan } from "../control-plane/rules/quorum-loss.ts";
 import type { ConsoleOf } from "../crashes/console-sharing.ts";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
@@ -234,9 +237,11 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
   const { run, function: functionId, key } = summary;
   const { step, nonce, digest, ask, plan, from, except, until, title }: Titled<typeof asked> = asked;
   const question = { run, function: functionId, machine: key, step, nonce, digest, ask, plan, from, until: new Date(until).toISOString() };
+  const machines = builtinTypeOf(summary.event) === quorumLost.type && (plan as Partial<QuorumPlan> | undefined)?.machines;
   // A question from an older version does not say whether it wipes.
   return {
     ...question,
+    ...(Array.isArray(machines) && { machines }),
     ...(title && { title }),
     ...(except !== undefined && { except }),
     ...(asked.wipes !== false && { wipes: true as const }),

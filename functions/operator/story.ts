@@ -65,6 +65,7 @@ const parts: Readonly<Record<string, string>> = {
   ups: "its UPS",
   gpus: "a GPU fault",
   repair: "its diagnosis",
+  "control-plane": "an outage of the Kubernetes API",
   bmc: "its BMC",
   talos: "a change in Talos",
   serving: "its kubelet's request for a certificate",

@@ -23,6 +23,7 @@ import {
   readJournal,
   runFinished,
 } from "#events";
+import { apiOutageRecord, type MemberState } from "../control-plane/records.ts";
 import { readCrashSummaries } from "../crashes/records.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
@@ -76,10 +77,12 @@ export async function explainMachine(
   const [lastCrash] = await readCrashSummaries(options.runtime.store, name);
   const failure = look.silent.get(name);
   const isRejected = hasClusterAccessProblem(runtime);
+  const member = (await apiOutageRecord.inPicture(runtime.picture))?.members[name];
   const found: Omit<Why, "answer"> = {
     machine: name,
     now: new Date(runtime.clock.now()).toISOString(),
     attention: attention.filter(({ machines, run }) => {
+      if (run !== undefined && run === member?.proposal?.run) return true;
       const about = runs.find(({ summary }) => summary.run === run);
       // The list is a few seconds behind: what a run has asked ends with the run.
       return about ? about.summary.status !== "finished" : machines.includes(name);
@@ -106,7 +109,8 @@ export async function explainMachine(
   };
   const told = lastNotable(runs);
   const recovery = incident && told && recoverySummary((await readJournal(runtime.store, told.summary.subject)).entries, incident);
-  return { ...found, answer: answerTo(found, status) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery) };
+  const answer = answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery);
+  return { ...found, answer };
 }
 
 async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {
@@ -160,6 +164,9 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
 }
 
 type WhyFacts = Omit<Why, "answer">;
+
+const silentMember = (member: MemberState | undefined): string | undefined =>
+  member?.note && `It is not responding, nor is the Kubernetes API: ${member.note}`;
 
 function foreignCordon(node: NodeView | undefined, site: string): string | undefined {
   if (node?.ready !== "true" || !node.unschedulable || cordonedByUs(node, site) !== undefined) return undefined;

@@ -15,6 +15,7 @@ import {
   hasFailed,
   type JournaledRun,
   podsFreedAt,
+  recoveryWithoutApiAt,
   treatedAsFailedAt,
   waitsIn,
   wasFoundOff,
@@ -75,8 +76,9 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
     async begin(log, sighting, facts, given): Promise<OutageRecord> {
       const { bootId, lastEnd, machine, next: number, versions } = log;
       const { at, isPartial } = timeOf(sighting, lastEnd);
-      const start = Math.min(clock.now(), Math.max(at, lastEnd));
-      const cause = facts.entry.shed ? "power-failure" : given;
+      const recoveredAt = isPartial && recoveryWithoutApiAt(await runsSince(lastEnd, machine), [lastEnd, at]);
+      const start = Math.min(clock.now(), Math.max(recoveredAt ?? at, lastEnd));
+      const cause = facts.entry.shed ? "power-failure" : (given ?? (recoveredAt === undefined ? undefined : "silent"));
       // An outage starts at a lease renewal, which comes before the act that caused it.
       const actedIn: Span = [lastEnd, start + lateMs(sighting.node ?? facts.node)];
       const why = cause

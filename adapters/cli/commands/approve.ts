@@ -102,10 +102,10 @@ export function questionsCommand(program: Command, shell: Shell): void {
             ? ["No pending approvals"]
             : table(
                 ["RUN", "FUNCTION", "MACHINE", "ASKS", "WHOM", "UNTIL"],
-                answer.questions.map(({ run, function: name, machine, ask, from, until }) => [
+                answer.questions.map(({ run, function: name, machine, machines, ask, from, until }) => [
                   run.slice(0, 12),
                   name,
-                  machine,
+                  machines?.join(", ") ?? machine,
                   ask,
                   from,
                   until,

@@ -37,6 +37,10 @@ export const question = component<Question>()(
       run: z.string(),
       function: z.string(),
       machine: z.string().exactOptional(),
+      machines: z
+        .array(z.string())
+        .exactOptional()
+        .describe("the control planes that one approval recovers while the Kubernetes API is down"),
       step: z.string(),
       title: titled.title,
       nonce: z.string(),

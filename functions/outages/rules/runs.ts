@@ -3,6 +3,7 @@ import type { OutageEnder } from "#adapters/operator/port.ts";
 import {
   type ActVerb,
   builtinTypeOf,
+  controlPlaneLost,
   type Entry,
   isDecidedByPerson,
   isRecovery,
@@ -40,6 +41,10 @@ export function causeInRuns(runs: readonly JournaledRun[], span: Span): Pick<Out
   const planned = !isRepair(builtinTypeOf(run.event));
   return { planned, cause: planned ? "run" : "repair", causedBy: { run: run.run, function: run.function } };
 }
+
+/** When the recovery began that restarted a control plane in this span, while the API was down and its Node could not be watched. */
+export const recoveryWithoutApiAt = (runs: readonly JournaledRun[], span: Span): number | undefined =>
+  runs.find((run) => builtinTypeOf(run.event) === controlPlaneLost.type && hasDisrupted(run, span))?.entries[0]?.at;
 
 /** Whether the run failed before `until`. */
 export const hasFailed = ({ entries }: JournaledRun, until: number): boolean =>

@@ -67,6 +67,35 @@ describe("by default", () => {
     expect(await questions(site)).toMatchObject([{ function: "node-lost" }]);
   });
 
+  test("a machine's name finds the shared question", async () => {
+    const site = await startSite();
+    hang(site, "cp-1", "cp-2");
+    await site.pass(1.5);
+    expect((await site.json("why cp-2")).answer).toMatch(/not responding.*waiting for the grace period/);
+    await site.pass(3);
+    const [{ run }] = await questions(site);
+    expect((await site.json("why cp-2")).answer).toContain(`lightsout approve ${run}`);
+    expect((await site.json("show cp-2")).summary.run).toBe(run);
+    expect((await site.cli("questions")).out).toMatch(/quorum-lost +cp-1, cp-2 /);
+    for (const other of ["cp-3", "w-1"]) expect((await site.cli(`approve ${other} --yes`)).out).toContain("has no pending approval");
+    expect((await site.cli("approve cp-2 --yes")).exit).toBe(0);
+    await site.pass(30);
+    await expectAllWell(site);
+  });
+
+  test("no manual power cycle is advised during the recovery, and the report names the recovery", async () => {
+    const site = await startSite({ names: one });
+    hang(site, "cp-1");
+    await site.pass(8);
+    const [{ run }] = await questions(site);
+    await approveOnlyQuestion(site);
+    await site.pass(0.6);
+    const { commands, hands } = await outage(site);
+    expect([commands, hands]).toEqual([[`lightsout show ${run}`, "lightsout doctor"], undefined]);
+    await site.pass(10);
+    expect((await site.cli("report")).out).toMatch(/cp-1 +unknown +Lightsout +stopped responding/);
+  });
+
   test("if you decline, nothing is cut and you are not asked again", async () => {
     const site = await startSite({ names: one });
     hang(site, "cp-1");
