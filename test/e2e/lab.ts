@@ -86,6 +86,8 @@ export async function startScene(
     env?: Record<string, string>;
     log?: RuntimeLog;
     watch?: boolean;
+    /** Gives Lightsout the rack's talosconfig. */
+    withTalos?: boolean;
     /** Called at every start. */
     resolver?: (folder: string) => Resolver;
     /** Changes the rack before Lightsout starts. */
@@ -115,7 +117,13 @@ export async function startScene(
     return parseConfig(text, { file: "lightsout.yaml", folder, env: { ...rack.env, ...env, ...more } });
   };
   const config = configured();
-  const lab = { log, clock: rack.clock, osAddress: rack.osAddress, kubeconfigText: rack.kubeconfig };
+  const lab = {
+    log,
+    clock: rack.clock,
+    osAddress: rack.osAddress,
+    kubeconfigText: rack.kubeconfig,
+    ...(options.withTalos && { talosconfigText: rack.talosconfig }),
+  };
   const open = () => startServing(config, { ...lab, resolver: options.resolver?.(folder) });
   let serving = await open();
   test.onTestFinished(async () => {
