@@ -21,11 +21,16 @@ import type { Ports } from "../define.ts";
 import { restoresQuorum } from "../rules/acts.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
-import { type ApiOutage, lastNodeRecord, type MemberState, recoveringNote } from "./records.ts";
+import { type ApiOutage, lastNodeRecord, type MemberState } from "./records.ts";
 import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 
 /** How long after a proposal that came to nothing the next one may follow. */
 const retryMs = 5 * 60_000;
+
+/** Why a silent machine gets no new proposal. */
+type Note = Pick<MemberState, "recoveredBy"> & { readonly note: string };
+
+const recovering = (run: string): Note => ({ note: `run ${run} is recovering it`, recoveredBy: run });
 
 type Proposed = { machine: string; bootId: string | null; daemonSets: string[]; questions: string[]; covers: string[] };
 
@@ -51,12 +56,12 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
   const child = specs.find((spec) => restoresQuorum({ function: spec }));
 
   /** Says why the last proposal rules out another. */
-  const noteOfProposal = async (machine: string, { proposal }: MemberState): Promise<string | undefined> => {
+  const noteOfProposal = async (machine: string, { proposal }: MemberState): Promise<Note | string | undefined> => {
     if (!proposal) return undefined;
     const summary = await runs.get(proposal.run, "cluster");
     const end = (await ports.childRuns.ended(proposal.run, childStepOf(machine), controlPlaneLost)) ?? (summary && outcomeOfRun(summary));
     if (summary?.status === "asking") return `its power cycle needs your approval: lightsout approve ${proposal.run}`;
-    if (end?.status === "parked" || (summary && !end)) return recoveringNote(proposal.run);
+    if (end?.status === "parked" || (summary && !end)) return recovering(proposal.run);
     if (end && isEndedByPerson({ ...end, status: end.status })) return `an operator stopped its recovery (run ${proposal.run})`;
     return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
   };
@@ -72,7 +77,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
   };
 
   /** The guards' questions about the machine's power cycle, or why there will be none. */
-  const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | string> => {
+  const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | Note | string> => {
     const facts = ports.inventory.machine(machine);
     if (!isCutByOutlets(facts) && (!facts.bmc || wakesOnly(facts))) return "Lightsout cannot cut its power, so power-cycle it manually";
     const note = await noteOfProposal(machine, state);
@@ -101,8 +106,8 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     const machines: Proposed[] = [];
     for (const { machine, state } of silent) {
       const asked = await judge(machine, state, child);
-      if (typeof asked === "string") {
-        members[machine] = { ...state, note: asked };
+      if (!Array.isArray(asked)) {
+        members[machine] = { ...state, ...(typeof asked === "string" ? { note: asked, recoveredBy: undefined } : asked) };
         continue;
       }
       const { bootId = null, daemonSets = [] } = (await lastNodeRecord.get(store, machine)) ?? {};
@@ -116,7 +121,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     await bus.publish(quorumLost, { machines }, { id, source });
     const proposal = { run: runIdOf(site, parent.id, source, id), at: clock.now() };
     for (const { machine, state } of silent.filter((one) => machines.some(({ machine }) => machine === one.machine)))
-      members[machine] = { ...state, proposal, note: recoveringNote(proposal.run) };
+      members[machine] = { ...state, proposal, ...recovering(proposal.run) };
     return { ...outage, members, proposals: outage.proposals + 1 };
   };
 }

@@ -56,12 +56,11 @@ export interface MemberState {
   readonly wasUnwatched?: boolean;
   /** Why it is not power-cycled, or which run handles it. */
   readonly note?: string;
+  /** The run that is recovering it, and needs nothing from a person. */
+  readonly recoveredBy?: string | undefined;
   /** The last `quorum-lost` run that was started for this silence, and when. */
   readonly proposal?: { readonly run: string; readonly at: number };
 }
-
-/** The note of a control plane whose recovery is under way. */
-export const recoveringNote = (run: string): string => `run ${run} is recovering it`;
 
 /** The control planes during an outage of the API. The record is deleted when the API responds again. */
 export interface ApiOutage {

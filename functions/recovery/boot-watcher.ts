@@ -2,6 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { lastAct, lastDisruption, outcomeOf, type Runs, type RuntimeContext, readJournal, switchesOn } from "#events";
 import { changesFirmware } from "../firmware/rules/journal.ts";
 import { type Boot, noteBoot } from "../fleet/boots.ts";
+import { lateMs } from "./rules/evidence.ts";
 
 /** The boot that a machine was last seen in. Times are on the wall clock. */
 interface Running {
@@ -14,14 +15,16 @@ interface Running {
   pausedAt?: number;
 }
 
-/** A kubelet renews its lease every 10 s. */
-const pauseMs = 15_000;
+/** If no Node has renewed its lease for this long, this instance has probably stood still. */
+const stallMs = 120_000;
 /** A machine that took longer was off, or hung. */
 const longestBootMs = 3_600_000;
 
 /** Notes every boot that a Node shows, whoever caused it. Returns a function that takes each change of a Node. */
 export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock" | "store">, runs: Runs) {
   const running = new Map<string, Running>();
+  let lastChangeAt = clock.now();
+  let stalledUntil = Number.NEGATIVE_INFINITY;
 
   /** The newest run that has stopped or started the machine since then, and when it switched it on, if that was its last such act. */
   const causeOf = async (
@@ -58,6 +61,9 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
     const { bootID: bootId, leaseRenewed: lease, memory } = node;
     const before = running.get(machine);
     const now = clock.now();
+    if (running.size > 1 && now - lastChangeAt > stallMs) stalledUntil = now;
+    lastChangeAt = now;
+    const pauseMs = lateMs(node);
     if (before && lease !== before.lease) {
       if (now - before.renewedAt > pauseMs) before.pausedAt = before.renewedAt;
       before.lease = lease;
@@ -68,7 +74,7 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
     if (!before) return undefined;
     // A Node may be Ready before its lease is renewed.
     if (now - before.renewedAt > pauseMs) before.pausedAt = before.renewedAt;
-    return measure(machine, before, now - seenForMs).then((boot) =>
+    return measure(machine, before, Math.max(now - seenForMs, stalledUntil)).then((boot) =>
       noteBoot(store, machine, { ...boot, bootId }, { before: before.memory, now: memory }),
     );
   };

@@ -1,19 +1,20 @@
 import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext } from "#events";
 import { quorumLoss } from "../control-plane/etcd-problems.ts";
-import { apiOutageRecord, lastEtcdReading, type MemberState, recoveringNote } from "../control-plane/records.ts";
+import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-plane/records.ts";
 
 /** Adds the control planes that do not respond, and what happens to each. */
 function withSilent(problem: Problem, silent: readonly (readonly [string, MemberState])[]): Problem {
   const machines = silent.map(([machine]) => machine);
   if (machines.length === 0) return problem;
-  const runOf = ({ note, proposal }: MemberState) => (proposal && note === recoveringNote(proposal.run) ? [proposal.run] : []);
-  const runs = new Set(silent.flatMap(([, state]) => runOf(state)));
+  const runs = new Set(silent.flatMap(([, { recoveredBy }]) => recoveredBy ?? []));
   // A forced power cycle would interrupt the boot of a machine that is being recovered.
-  const [unattended] = silent.find(([, state]) => runOf(state).length === 0) ?? [];
+  const [unattended] = silent.find(([, { recoveredBy }]) => recoveredBy === undefined) ?? [];
   const { hands: _, ...withoutHands } = problem;
   return {
     ...(unattended === undefined ? withoutHands : problem),
     machines,
+    // The grace period has shown that this is no short interruption.
+    ...(silent.some(([, { hasLasted }]) => hasLasted) && { afterMs: 0 }),
     what: `The Kubernetes API is not responding, nor ${machines.length === 1 ? "is the control plane" : "are the control planes"} ${listed(machines)}`,
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
     commands: [

@@ -2,7 +2,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { Command } from "commander";
+import { Command, InvalidArgumentError } from "commander";
 import { whole } from "#test/whole.ts";
 import { describeCounts, type ExceptionCounts } from "./exceptions.ts";
 import { describePredictions, type PredictionCounts, sumPredictions, totalOf } from "./excuses.ts";
@@ -12,6 +12,11 @@ import type { Answered, Asked } from "./unit.ts";
 /** Seeds from here on have every kind of happening. */
 const newestSeeds = 4_000_000;
 
+function positive(text: string): number {
+  if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);
+  throw new InvalidArgumentError("Give a number above 0.");
+}
+
 /**
  * `npm run simulate -- --seed N --seeds K --days D` runs the whole program through K random histories, with one process per CPU. If a
  * history violates an invariant, it is shrunk and printed with the command that reproduces it. The last line is JSON. The exit code is 0 if
@@ -20,7 +25,7 @@ const newestSeeds = 4_000_000;
 const { days, seed, seeds, shrink } = new Command("simulate")
   .option("--seed <number>", "the first seed; the same seed makes the same history", whole(0), newestSeeds + (Date.now() % 1_000_000))
   .option("--seeds <number>", "how many histories, of as many seeds from there on", whole(1), 10)
-  .option("--days <number>", "how long each history is", whole(1), 3)
+  .option("--days <number>", "how long each history is, such as 0.5", positive, 3)
   .option("--no-shrink", "only name the violations; shrinking takes minutes for each")
   .parse()
   .opts<{ seed: number; seeds: number; days: number; shrink: boolean }>();

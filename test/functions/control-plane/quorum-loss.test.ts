@@ -308,3 +308,11 @@ test.each([
   expect(await runsOf(site, "control-plane-lost")).toMatchObject([{ reason: expect.stringMatching(`^${status}`) }]);
   expect((await site.status()).problems.some(({ why = "", what }) => `${what} ${why}`.includes("kube-system/flannel"))).toBe(notReady);
 });
+
+test("a control plane that is not power-cycled is reported at the end of its grace period", async () => {
+  const site = await startSite({ names: one, ofSite: automatic });
+  await site.cli("hold cp-1 --reason disks");
+  hang(site, "cp-1");
+  await site.pass(4);
+  expect(await outage(site)).toMatchObject({ severity: "urgent", machines: ["cp-1"], why: expect.stringContaining("held by") });
+});

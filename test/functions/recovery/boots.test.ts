@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { createRuns } from "#events";
 import drill from "#functions/drill.ts";
 import { readBoots } from "#functions/fleet/boots.ts";
 import powerCycle from "#functions/power-cycle.ts";
+import { createBootWatcher } from "#functions/recovery/boot-watcher.ts";
 import { type Rig, rack, startRig } from "../rig.ts";
 
 const name = "gpu-02";
@@ -50,4 +52,22 @@ test("a boot during which the cluster was away has no time", async () => {
   await rig.ended(run);
   await rig.clock.sleep(5000);
   expect(await bootsOf(rig)).toEqual([[false, 0]]);
+});
+
+test.each([
+  [10_000, 900_000],
+  [900_000, undefined],
+])("a boot has no time if the instance stood still meanwhile (a change every %i ms)", async (everyMs, tookMs) => {
+  const rig = await startRig({ machines: rack.slice(0, 3), functions: [] });
+  const see = createBootWatcher(rig.runtime, createRuns(rig.runtime.store));
+  const report = (machine: string, bootID: string) =>
+    see(machine, { bootID, ready: "true", leaseRenewed: `${rig.clock.now()}` }, 86_400_000);
+  await report("gpu-01", "first");
+  await report(name, "first");
+  for (let waited = 0; waited < 900_000; waited += everyMs) {
+    await rig.clock.sleep(everyMs);
+    await report("gpu-01", "first");
+  }
+  await report(name, "second");
+  expect((await readBoots(rig.runtime.store, name)).map((boot) => boot.tookMs)).toEqual([tookMs]);
 });
