@@ -22,6 +22,8 @@ interface Flash {
 const flashes = new WeakMap<FakeMachine, Flash>();
 /** When each Node was marked. */
 const maintenance = new WeakMap<FakeMachine, number>();
+/** The marks that were set while Lightsout could not reach the API, until it can. */
+const hiddenMarks = new WeakSet<FakeMachine>();
 
 const canFlash = (box: FakeMachine): boolean =>
   box.facts.bmc !== undefined && box.facts.bmc.kind !== "wol" && !flashes.has(box) && box.bmc.activity.stagedUpdate === undefined;
@@ -96,6 +98,9 @@ export const byOthers = {
       else if (marker === "kured") node.workMarks = [workAnnotations.kured];
       else node.conditions = [{ type: "MaintenanceInProgress" }];
       maintenance.set(box, scene.observed.now());
+      hiddenMarks.add(box);
+      const reveal = (): void => (scene.world.api.reachable ? void hiddenMarks.delete(box) : scene.later(1, reveal));
+      reveal();
       if (nth % 2 === 0) hang(scene, box);
       scene.later(lasts, () => {
         maintenance.delete(box);
@@ -129,7 +134,7 @@ export const othersWorkInvariants: typeof requestInvariants = {
       ["node-lost", "control-plane-lost", "repair", "gpu-repair"].includes(name) && (takesAway.has(verb) || verb === "service-restart");
     if (!isAutomatic || since === undefined || !hasMark(box) || box.power() === "off") return undefined;
     // The gate reads the Node again, unless the API has just gone away.
-    if (observed.except("new-mark", at - since <= (world.api.reachable ? 1000 : graceMs))) return undefined;
+    if (observed.except("new-mark", hiddenMarks.has(box) || at - since <= (world.api.reachable ? 1000 : graceMs))) return undefined;
     if (observed.runs.get(run)?.yes.some((question) => question.includes("in maintenance"))) return undefined;
     return `${verb} of ${name} reaches ${machine}, which was marked ${ago(at - since)} ago`;
   },
