@@ -1,8 +1,17 @@
 import { bootstrapRequested, etcdBootstrapRequested, TerminalError } from "#events";
 import { mustDispatch } from "./fragments/dispatch.ts";
-import { memberHealthy } from "./fragments/joined.ts";
 import { agreement, planCluster } from "./install/steps/cluster-plan.ts";
-import { allReady, certifyKubelets, installation, installWorkers, keepKubeconfig, questionOf } from "./install/steps/new-cluster.ts";
+import { joinControlPlanes } from "./install/steps/members.ts";
+import {
+  allReady,
+  certifyKubelets,
+  installation,
+  installWorkers,
+  keepKubeconfig,
+  leftOutText,
+  questionOf,
+  requireInstalled,
+} from "./install/steps/new-cluster.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
 import { defineRunbook } from "./runbook.ts";
 
@@ -36,10 +45,13 @@ export default defineRunbook(
     await mustDispatch({ ...start, data: { machine: first.machine } }, step, ports);
     await keepKubeconfig(first.machine, step, ports);
     await step.run("install a network for pods", (signal) => ports.cni.install(signal), { timeout: "15m", planned: plan.network });
-    await installWorkers(plan, reason, step, ports);
+    const failed = await installWorkers(plan, reason, step, ports);
 
-    for (const { machine } of controlPlanes) await memberHealthy(machine, step, ports);
+    const names = controlPlanes.map(({ machine }) => machine);
+    const absent = await joinControlPlanes(first.machine, names, step, ports);
+    requireInstalled([...absent, ...failed]);
     await allReady(plan, step, ports);
     await certifyKubelets(plan, step, ports);
+    if (plan.leftOut) step.endsAs(undefined, leftOutText(plan.leftOut));
   },
 );

@@ -1,6 +1,8 @@
-import { etcdBootstrapRequested, etcdRestoreRequested } from "#events";
+import { etcdBootstrapRequested, etcdRestoreRequested, type Step } from "#events";
+import type { Ports } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
+import { joinControlPlanes } from "./install/steps/members.ts";
 import { apiAnswers } from "./install/steps/new-cluster.ts";
 import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./install/steps/restore.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
@@ -14,7 +16,7 @@ export default defineRunbook(
     ifInterrupted: {
       after: [],
       async finish({ event, ports, step }) {
-        await apiAnswers(etcdRestoreRequested.schema.parse(event.data).machine, step, ports);
+        await finishRestore(etcdRestoreRequested.schema.parse(event.data).machine, step, ports);
         return { is: "done" };
       },
     },
@@ -39,6 +41,18 @@ export default defineRunbook(
     await mustDispatch({ ...start, data: { machine, snapshot, agreed: { sha256, identity, off: [...off] } } }, step, ports);
     for (const name of controlPlanesOf(ports).filter((one) => !off.includes(one)))
       await step.run(`${name} has no old etcd data`, () => ports.restrictions.setOldEtcd(name, undefined));
-    await apiAnswers(machine, step, ports);
+    await finishRestore(machine, step, ports);
   },
 );
+
+/** Waits for the API, and until the other control planes that run have joined. */
+async function finishRestore(
+  machine: string,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "talos" | "power" | "cluster" | "childRuns">,
+): Promise<void> {
+  await apiAnswers(machine, step, ports);
+  const others = controlPlanesOf(ports).filter((name) => name !== machine);
+  const absent = await joinControlPlanes(machine, others, step, ports);
+  if (absent.length > 0) step.endsAs(undefined, `not in etcd yet: ${absent.join(", ")}`);
+}

@@ -10,7 +10,7 @@ import { requireAccepted } from "./install/steps/dry-run.ts";
 import { type BeforeInstall, installMachine, prepareBoot } from "./install/steps/install.ts";
 import { offerDisks } from "./install/steps/offer-disks.ts";
 import { requireSettings } from "./install/steps/settings.ts";
-import { refuseSleeper, requireUnused } from "./install/steps/unused.ts";
+import { refuseSleeper, requireUnused, untilOthersAnswer } from "./install/steps/unused.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 
@@ -18,7 +18,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "install",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],
@@ -37,6 +37,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
+    await untilOthersAnswer(machine, step, ports);
     const lacks = await step.read("its configuration is right", (signal) => requireSettings(machine, ports, signal));
     await step.read("see that it carries nothing", (signal) => requireUnused(machine, ports, signal));
     if (lacks?.missing === "talos.disk") return offerDisks(machine, step, ports);

@@ -1,5 +1,6 @@
 import type { ActVerb, FunctionSpec } from "#events";
 import { defineFunction, type FunctionOptions, type GivenPorts } from "./define.ts";
+import { askingOnce } from "./probes/ask-once.ts";
 import { defaultBudget } from "./rules/budget.ts";
 import { type ActingTraits, type DisplayTraits, defaultTraits, type FunctionWithTraits, type RunbookId } from "./rules/traits.ts";
 
@@ -21,8 +22,9 @@ export function defineRunbook<Data, const Use extends keyof GivenPorts = never>(
   handler: Parameters<typeof defineFunction<Data, Use>>[1],
 ): FunctionSpec {
   const { id, traits, usesSiteBudget } = options;
+  const run: typeof handler = (context) => handler(context.step.self.isPlan ? { ...context, ports: askingOnce(context.ports) } : context);
   // `withBudgets` replaces the default with the configured budget.
-  const spec = defineFunction<Data, Use>({ ...options, ...(usesSiteBudget && { limit: defaultBudget }) }, handler);
+  const spec = defineFunction<Data, Use>({ ...options, ...(usesSiteBudget && { limit: defaultBudget }) }, run);
   const runbook: FunctionWithTraits = { ...spec, traits: { ...defaultTraits, ...traits, runbook: id } };
   return runbook;
 }

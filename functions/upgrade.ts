@@ -12,6 +12,7 @@ import { finishUpgrade, notStartedCold } from "./upgrade/steps/finish-upgrade.ts
 import { cycledText } from "./upgrade/steps/hung-reboot.ts";
 import { movedText } from "./upgrade/steps/moved.ts";
 import { startNewSystem } from "./upgrade/steps/new-system.ts";
+import { reportRollback, waitForRollback } from "./upgrade/steps/rollback.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 import { requireServing, requireUpgraded, waitForOutcome } from "./upgrade/steps/upgrade.ts";
 import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
@@ -62,7 +63,7 @@ export default defineRunbook(
     const isCold = cold || (await step.read("see whether it restarts cold", () => ports.inventory.machine(machine).coldUpgrade === true));
     const started = await startNewSystem(machine, { before, target, changes, image, cold: isCold }, step, ports);
 
-    const outcome = await waitForOutcome(
+    let outcome = await waitForOutcome(
       machine,
       { ...started, cold: isCold, isAgreed: event.data.cycleIfHung === true },
       target,
@@ -71,13 +72,17 @@ export default defineRunbook(
     );
     if (outcome.bootId !== null && outcome.bootId !== started.from.bootId)
       await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+    if (outcome.is === "lost") {
+      await failIfMisconfigured(machine, step, ports);
+      outcome = await waitForRollback(machine, outcome, { from: started.from, target }, step, ports);
+    }
+    if (outcome.is === "rolled-back") outcome = await reportRollback(machine, outcome, target, step, ports);
     if (["upgraded", "rolled-back", "interrupted"].includes(outcome.is)) {
       await requireServing(machine, step, ports);
       await untaint(machine, step, ports);
       await (outcome.is === "upgraded" ? returnChecked(proof, "after", step, ports) : uncordon(machine, step, ports));
     }
-    if (outcome.is === "lost") await failIfMisconfigured(machine, step, ports);
-    await requireUpgraded(machine, outcome, target, step);
+    requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
     const cycled = outcome.wasCycled ? cycledText : "";

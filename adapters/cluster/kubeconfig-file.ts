@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { LightsoutError } from "#events";
 import { isAbsent } from "../files/error.ts";
 import { readBytes } from "../files/read.ts";
@@ -15,6 +16,7 @@ export function createKubeconfigFile(configured: string | undefined): Kubeconfig
   };
   return {
     where,
+    isMissing: () => configured !== undefined && !existsSync(configured),
     async keep(text) {
       const file = where();
       await keepBeside(file, text);

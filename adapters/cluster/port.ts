@@ -334,6 +334,8 @@ export type BudgetRefusal = {
 export interface Kubeconfig {
   /** The configured file. Throws `LO_NOT_CONFIGURED` if there is none. */
   where(): string;
+  /** Whether a file is configured and does not exist, as before the cluster is created. */
+  isMissing?(): boolean;
   /**
    * Replaces the file atomically; only its owner can read it. The old content is saved in a file next to it. Idempotent. Returns the file's
    * path. The text is a secret.

@@ -11,6 +11,8 @@ export interface CrashSummary {
   /** The line that best explains it. Absent if no source has one. */
   readonly line?: string;
   readonly source?: CrashSource;
+  /** How long before the outage the saved kernel log ends. Talos may not have written its last minute to disk. */
+  readonly logEndsBeforeMs?: number;
 }
 
 /** What one source has of an outage. */

@@ -1,5 +1,5 @@
 export { type Build, readBuild } from "./build.ts";
-export { talosRecord } from "./seen.ts";
+export { type RollbackSources, talosRecord } from "./seen.ts";
 export type * from "./talos-facts.ts";
 export type * from "./talos-port.ts";
 

@@ -4,6 +4,7 @@ import {
   machineBooted,
   machineRecord,
   maintenanceEntered,
+  present,
   type RuntimeContext,
   stableId,
   upgradeRolledBack,
@@ -31,12 +32,21 @@ export interface Seen {
   readonly build?: Build;
 }
 
+/** What Lightsout's runs and the machine's logs add to a rollback that no run waits for. */
+export interface RollbackSources {
+  /** The version that a run installed in this boot, and then did not see come up. */
+  unconfirmed(machine: string, bootId: string): Promise<string | undefined>;
+  /** Returns why the failed boot did not finish, and corrects what the run has left about the machine. */
+  explain(machine: string, rollback: { readonly running: string; readonly wanted: string | undefined }): Promise<string | undefined>;
+}
+
 /** Compares two states of a machine and publishes an event for each change. The first known state publishes nothing. */
 export async function publishChanges(
   machine: string,
   before: Seen | undefined,
   now: Seen,
   runtime: Pick<RuntimeContext, "bus" | "claims" | "site">,
+  rollbacks?: RollbackSources,
 ): Promise<void> {
   if (!before) return;
   const { bus, site } = runtime;
@@ -48,23 +58,45 @@ export async function publishChanges(
   }
   if (boot && before.boot?.bootId !== boot.bootId) {
     await bus.publish(machineBooted, { machine, ...boot }, { id: stableId("boot", machine, boot.bootId), source });
-    if (before.pending && !now.pending && sameSystem(before.confirmed, boot)) await publishRollback(machine, boot, source, runtime);
+    const rollback = await findRollback(machine, before, { ...now, boot }, rollbacks);
+    if (rollback) await publishRollback({ machine, running: boot.version, bootId: boot.bootId, ...rollback }, source, runtime, rollbacks);
   }
   if (before.configuration !== undefined && now.configuration !== before.configuration) {
     await bus.publish(driftCheckRequested, { machine }, { id: stableId("configuration", machine, now.configuration ?? ""), source });
   }
 }
 
+/** Whether a new boot is the old system after an upgrade. A system that never answered is known only from the run that installed it. */
+async function findRollback(
+  machine: string,
+  { boot: last, confirmed, pending }: Seen,
+  now: Seen & { readonly boot: Boot },
+  rollbacks: RollbackSources | undefined,
+): Promise<{ readonly wanted: string | undefined } | undefined> {
+  if (!last || !sameSystem(confirmed, now.boot)) return undefined;
+  // After `talosctl rollback`, the old system is pending until it is ready.
+  if (!sameSystem(confirmed, last)) return { wanted: last.version };
+  if (now.pending) return undefined;
+  const wanted = await rollbacks?.unconfirmed(machine, last.bootId);
+  return pending || wanted !== undefined ? { wanted } : undefined;
+}
+
 /** Publishes nothing while an upgrade run holds the machine: that run reports the rollback itself, with more detail. */
 async function publishRollback(
-  machine: string,
-  { bootId, version }: Boot,
+  { wanted, ...data }: { readonly machine: string; readonly running: string; readonly bootId: string; readonly wanted: string | undefined },
   source: string,
   { bus, claims }: Pick<RuntimeContext, "bus" | "claims">,
+  rollbacks: RollbackSources | undefined,
 ): Promise<void> {
+  const { bootId, machine, running } = data;
   if ((await claims.holder(machine))?.function === "upgrade") return;
   if ((await bus.since(upgradeRolledBack, machine, 0)).some(({ event }) => event.data.bootId === bootId)) return;
-  await bus.publish(upgradeRolledBack, { machine, running: version, bootId }, { id: stableId("rolled back", machine, bootId), source });
+  const cause = await rollbacks?.explain(machine, { running, wanted });
+  await bus.publish(
+    upgradeRolledBack,
+    { ...data, ...present({ wanted, cause }) },
+    { id: stableId("rolled back", machine, bootId), source },
+  );
 }
 
 const sameSystem = (one: Seen["confirmed"], other: Boot) =>

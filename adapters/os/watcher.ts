@@ -15,7 +15,7 @@ import {
   shareOf,
 } from "#events";
 import { type Build, readBuild, type Talos, type TalosMachines } from "./port.ts";
-import { createSeen, publishChanges, type Seen } from "./seen.ts";
+import { createSeen, publishChanges, type RollbackSources, type Seen } from "./seen.ts";
 
 /** Number of machines that are checked in parallel. */
 const atOnce = 16;
@@ -32,6 +32,7 @@ export function talosController(options: {
   runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "picture" | "site" | "store" | "worker">;
   /** Machines with a declared configuration. Their running configuration is checked for changes too, which needs os:admin. */
   configs?: { has(machine: string): boolean };
+  rollbacks?: RollbackSources;
   /** Default 30 seconds. */
   everyMs?: number;
   /** How often a configuration is read. Default 10 minutes. */
@@ -53,7 +54,7 @@ export function talosController(options: {
     if (presence.is === "silent") return;
     const now =
       presence.is === "maintenance" ? { ...before, presence: "maintenance" as const } : await running(machine, os, before, signal);
-    await publishChanges(machine, before, now, runtime);
+    await publishChanges(machine, before, now, runtime, options.rollbacks);
     await seen.keep(machine, now);
     if (failing.delete(machine)) log.note("info", `Talos on ${machine} is responding again`);
   };

@@ -50,6 +50,7 @@ import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { clockController, expiryController } from "#functions/host/clock.ts";
 import { dnsController } from "#functions/host/dns.ts";
 import { storeController } from "#functions/host/store.ts";
+import { findMissingCluster } from "#functions/install/problems.ts";
 import { outagesController } from "#functions/outages/controller.ts";
 import { outagePatternsController } from "#functions/outages/patterns-controller.ts";
 import { outageRetentionController } from "#functions/outages/retention.ts";
@@ -71,6 +72,7 @@ import { stormsController } from "#functions/recovery/storms.ts";
 import { repairController } from "#functions/repair/controller.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
 import { functionProblems } from "#functions/supervision/problems.ts";
+import { lateRollbacks } from "#functions/upgrade/late-rollbacks.ts";
 import { findUpsFaults } from "#functions/ups/fault-problems.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
@@ -198,7 +200,11 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: firmwareController(runtime, ports, observed) },
     { controller: firmwareDriftController(runtime, ports), isDerived: true },
     { controller: attestationsController({ power: ports.power, runtime, ...every("power") }) },
-    { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
+    {
+      controller:
+        watchesTalos && talosController({ talos, machines, runtime, configs, rollbacks: lateRollbacks(runtime, ports), ...every("talos") }),
+      outlivesWorker: true,
+    },
     { controller: watchesTalos && pendingUpgradesController(talos, runtime) },
     {
       controller: hasGpus && { ...gpusController(runtime, ports, output["kernel-stream"].add), problems: () => findInGpus(runtime, ports) },
@@ -285,6 +291,7 @@ function polledSources(config: Config, options: WatcherOptions): Record<string, 
     logins: expiringLogins(config, ports.talos, runtime.clock),
     "ups-faults": () => findUpsFaults(runtime, ports.supplies),
     workers: () => differentMachines(runtime.store),
+    "no-cluster": () => findMissingCluster(runtime, ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of a UPS that was removed from the configuration.

@@ -92,7 +92,7 @@ export function withDiagnoses(problem: Problem, diagnoses: Diagnoses): MergedPro
     return withoutRestarts(withPowerOnLater(problem, diagnoses), diagnoses);
   const [first] = covered;
   if (first && problem.kind === "off" && covered.length === problem.machines.length && covered.every(awaitsInstall))
-    return { ...problem, what: `${listed(problem.machines)}: off, and not in the cluster yet`, ...first.advice };
+    return { ...problem, severity: "normal", what: `${listed(problem.machines)}: off, and not in the cluster yet`, ...first.advice };
   const causes = causesIn(problem, covered);
   const only = problem.machines.length === 1 ? covered[0] : undefined;
   const explained = withCauses(problem, causes, only);

@@ -12,6 +12,8 @@ export interface KindTraits<Kind extends string = ProblemKind> {
    * A problem without machines is about the whole site: it explains symptoms on any machine, and a cause on any machine explains it.
    */
   readonly explains?: readonly Kind[];
+  /** Its symptoms are expected, so it explains them even if they are more severe. */
+  readonly isHarmless?: true;
   /** Its own text does not say that the machine is down, or off, so even that diagnosis is added. */
   readonly omits?: "down" | "off";
   /** It takes the place of a sick machine's own problem, and is no less urgent. */
@@ -130,6 +132,7 @@ const kinds = {
 
   // The cluster
   cluster: {},
+  "no-cluster": { explains: ["cluster", "off"], isHarmless: true },
   "new-nodes": {},
   drift: {},
   "firmware-drift": {},

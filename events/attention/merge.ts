@@ -47,8 +47,9 @@ function symptomsOf(problems: readonly Coverage[]): (problem: MergedProblem) => 
   const explained = new Set<string>();
   const somewhere = new Set<string>();
   for (const { kind, machines, severity } of problems) {
-    for (const symptom of traitsOf(kind).explains ?? []) {
-      for (const level of severities.slice(severities.indexOf(severity))) {
+    const { explains = [], isHarmless } = traitsOf(kind);
+    for (const symptom of explains) {
+      for (const level of severities.slice(isHarmless ? 0 : severities.indexOf(severity))) {
         somewhere.add(keyOf(symptom, level));
         if (machines.length === 0) explained.add(keyOf(symptom, level));
         for (const machine of machines) explained.add(keyOf(symptom, level, machine));

@@ -111,7 +111,14 @@ export const checkRequested = defineEvent("check-requested", {
 
 /** The new version did not start after an upgrade, so the machine runs its previous version again. */
 export const upgradeRolledBack = defineEvent("upgrade-rolled-back", {
-  schema: z.strictObject({ machine, running: z.string(), wanted: z.string().optional(), bootId: z.string() }),
+  schema: z.strictObject({
+    machine,
+    running: z.string(),
+    wanted: z.string().optional(),
+    bootId: z.string(),
+    /** What Talos reported in the failed boot. */
+    cause: z.string().optional(),
+  }),
   key: (data) => data.machine,
 });
 

@@ -14,6 +14,7 @@ export interface Finding extends CrashText {
   readonly telling?: TellingLine | undefined;
   /** Identifies the newest panic in the BMC's log, so that it explains no later outage. */
   readonly panicId?: string | undefined;
+  readonly logEndsBeforeMs?: number | undefined;
 }
 
 interface IndexedCrash {
@@ -21,6 +22,7 @@ interface IndexedCrash {
   readonly start: number;
   readonly best?: (TellingLine & { readonly source: CrashSource }) | undefined;
   readonly panicId?: string | undefined;
+  readonly logEndsBeforeMs?: number | undefined;
   /** Every source was read after the outage ended. */
   readonly isComplete: boolean;
 }
@@ -59,7 +61,8 @@ export async function saveFindings(store: Store, outage: OutageRecord, findings:
   const [first] = all;
   const best = first?.telling && { ...first.telling, source: first.source };
   if (best) await attachEvidence(store, outage, best);
-  const crash = { number, start, best, isComplete, panicId: all.find(({ panicId }) => panicId)?.panicId };
+  const logEndsBeforeMs = all.find(({ source }) => source === "kernel-log")?.logEndsBeforeMs;
+  const crash = { number, start, best, isComplete, logEndsBeforeMs, panicId: all.find(({ panicId }) => panicId)?.panicId };
   const index = await indexes(store).change(indexKey(machine), (known) => {
     const others = known?.crashes.filter((other) => other.number !== number) ?? [];
     return { machine, crashes: [crash, ...others].toSorted((one, other) => other.start - one.start) };
@@ -84,10 +87,11 @@ export async function removeExpiredCrashes({ clock, picture, store }: Pick<Runti
 
 /** A machine's recent unplanned outages, newest first. */
 export async function readCrashSummaries(store: Store, machine: string): Promise<CrashSummary[]> {
-  return (await crashesOf(store, machine)).map(({ best, number, start }) => ({
+  return (await crashesOf(store, machine)).map(({ best, logEndsBeforeMs, number, start }) => ({
     outage: number,
     start: new Date(start).toISOString(),
     ...(best && { line: best.line, source: best.source }),
+    ...(logEndsBeforeMs !== undefined && { logEndsBeforeMs }),
   }));
 }
 

@@ -44,11 +44,18 @@ export async function readKernelLog({ outage, signal, since }: Inquiry, { talos 
   const log = await (isSameBoot ? Array.fromAsync(system.dmesg({}, signal)) : system.previousKernelLog?.(signal));
   const lines = (log ?? []).map(plainLine);
   const isElsewhere = (line: string): boolean => {
-    const at = Date.parse(/^ *\w+: +\w+: \[([^\]]+)\]/.exec(line)?.[1] ?? "");
+    const at = timeOf(line);
     return at < since || at > (outage.end ?? at);
   };
-  return { lines: lastLines(lines, kernelLogBytes), telling: findTellingLine(lines.filter((line) => !isElsewhere(line))) };
+  const gapMs = outage.start - (lines.map(timeOf).findLast(Number.isFinite) ?? Number.NaN);
+  return {
+    lines: lastLines(lines, kernelLogBytes),
+    telling: findTellingLine(lines.filter((line) => !isElsewhere(line))),
+    ...(!isSameBoot && gapMs > 0 && { logEndsBeforeMs: Math.round(gapMs) }),
+  };
 }
+
+const timeOf = (line: string): number => Date.parse(/^ *\w+: +\w+: \[([^\]]+)\]/.exec(line)?.[1] ?? "");
 
 /** Reads the BMC's log, after every other request to that BMC. */
 export async function readBmcLog(inquiry: Inquiry, { bmcTime, power }: CrashDevices, clock: Clock): Promise<Omit<Finding, "source">> {

@@ -19,7 +19,8 @@ export const diagnosisMeanings: Readonly<Record<DiagnosisCode, string>> = {
   "talosconfig-expired": "The kubelet is not reporting, and an expired talosconfig hides the cause",
   "not-reporting": "The kubelet responds, but cannot reach the cluster",
   "kubelet-down": "The machine responds, but its kubelet is not running",
-  "etcd-unhealthy": "The Node is Ready, but its etcd member is unreachable, has no leader, reports an error or is a learner",
+  "etcd-unhealthy":
+    "The Node is Ready, but its etcd member is unreachable, has no leader, reports an error or is a learner. Or etcd has stopped trying to join, which a reboot fixes",
   "no-node": "The cluster has no Node for the machine",
   silent: "Nothing on the machine responds",
   "network-not-ready": "NetworkUnavailable, or the kubelet reports a network plugin error",

@@ -11,6 +11,7 @@ import {
   type EventStore,
   hasActed,
   type LedgerEntry,
+  present,
   readJournal,
   upgradeRolledBack,
 } from "#events";
@@ -30,7 +31,7 @@ export interface History {
   /** Without it, every silent machine gets its whole patience. */
   readonly evidence?: Evidence;
   /** Versions of Talos that the machine was upgraded to but did not come up with, the newest last. */
-  rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number }[]>;
+  rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number; readonly cause?: string | undefined }[]>;
   /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
   unfinishedUpgrades?(machine: string, runs: readonly string[]): Promise<readonly string[]>;
   /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
@@ -127,7 +128,7 @@ export function createHistory(store: EventStore, now: () => number): History {
     async rolledBack(machine) {
       const found = await bus.since(upgradeRolledBack, machine, 0);
       return found.flatMap(({ event, received }) =>
-        event.data.wanted === undefined ? [] : [{ version: event.data.wanted, at: received }],
+        event.data.wanted === undefined ? [] : [{ version: event.data.wanted, at: received, ...present({ cause: event.data.cause }) }],
       );
     },
     async unfinishedUpgrades(machine, ids) {

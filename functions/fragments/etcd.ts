@@ -114,7 +114,8 @@ export async function etcdAnywhere(ports: Asking & Pick<Ports, "power">, signal?
   );
 }
 
-async function etcdOn(machine: string, ports: Asking & Pick<Ports, "power">, signal?: AbortSignal): Promise<Anywhere> {
+/** Like `etcdAnywhere`, for one control plane. */
+export async function etcdOn(machine: string, ports: Asking & Pick<Ports, "power">, signal?: AbortSignal): Promise<Anywhere> {
   const cannotTell = (why: string): Anywhere => ({ is: "cannot-tell", why: `${machine} does not report whether etcd runs (${why})` });
   try {
     const talos = ports.talos.of(machine);

@@ -1,4 +1,4 @@
-import { type Step, TerminalError } from "#events";
+import { type Duration, type Json, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { approveServing } from "./kubelet-certificates.ts";
@@ -20,7 +20,7 @@ export async function proveJoined(machine: string, step: Step, ports: Joining, b
     const found = await ports.cluster.node(machine, signal);
     return found !== undefined && found.bootID !== "" && found.bootID !== bootBefore && found.ready !== "unknown";
   };
-  if (!(await step.until("its Node has come", come, { every: "2s", within }))) {
+  if (!(await untilStarted(machine, "its Node has come", come, { every: "2s", within }, step, ports))) {
     throw new TerminalError(`${machine} is installed, but has not registered its Node within ${within}`, {
       hint: `Check its kubelet: talosctl -n ${node} logs kubelet`,
     });
@@ -43,18 +43,52 @@ async function settingsOf(machine: string, ports: Pick<Ports, "configs">) {
   return { labels: { ...viaKubernetes.labels, ...labels }, taints: { ...viaKubernetes.taints, ...taints } };
 }
 
-/** Waits until the machine is a started voter of etcd that knows a leader and reports no errors. */
-export async function memberHealthy(machine: string, step: Step, ports: Pick<Ports, "talos">): Promise<void> {
-  const within = "15m";
-  const healthy = async (signal: AbortSignal) => {
-    const { etcd } = ports.talos.of(machine);
-    const { member, learner, leader, errors } = await etcd.status(signal);
-    if (learner || leader === undefined || errors.length > 0) return undefined;
-    const self = (await etcd.members(signal)).find(({ id }) => id === member);
-    return self && !self.learner && self.name !== "" ? { member } : undefined;
+/** Talos tries to download an image for 20 minutes, and then starts its service. */
+const downloadTimeout = "25m";
+
+/** Like `step.until`, for something that needs the machine's services. It waits longer while Talos still downloads their images. */
+async function untilStarted<Found extends Json>(
+  machine: string,
+  name: string,
+  probe: (signal: AbortSignal) => Promise<Found | undefined | false>,
+  options: { readonly every: Duration; readonly within: Duration; readonly planned?: Found },
+  step: Step,
+  { talos }: Pick<Ports, "talos">,
+): Promise<Found | undefined> {
+  const isDownloading = async (signal: AbortSignal): Promise<boolean> => {
+    const services = await talos.of(machine).services?.(signal);
+    return services?.some((service) => service.name === "kubelet" && service.state === "Preparing") === true;
   };
-  if (await step.until(`etcd on ${machine} is a healthy member`, healthy, { every: "10s", within, planned: { member: "planned" } })) return;
-  throw new TerminalError(`${machine} has not become a healthy member of etcd within ${within}`, {
+  const look = async (signal: AbortSignal) => {
+    // Lists show the error as what the run waits for.
+    if (await isDownloading(signal).catch(() => false)) throw new Error(`Talos on ${machine} is downloading the kubelet's image`);
+    return await probe(signal);
+  };
+  const found = await step.until<Found>(name, look, options);
+  if (found !== undefined) return found;
+  const isSlow = await step.read(`${name}: check for a download`, (signal) => isDownloading(signal).catch(() => false));
+  return isSlow ? await step.until<Found>(`${name}, after a download`, look, { ...options, within: downloadTimeout }) : undefined;
+}
+
+/** The machine's member, if it is a started voter of etcd that knows a leader and reports no errors. */
+export async function healthyMember(
+  machine: string,
+  ports: Pick<Ports, "talos">,
+  signal: AbortSignal,
+): Promise<{ member: string } | undefined> {
+  const { etcd } = ports.talos.of(machine);
+  const { member, learner, leader, errors } = await etcd.status(signal);
+  if (learner || leader === undefined || errors.length > 0) return undefined;
+  const self = (await etcd.members(signal)).find(({ id }) => id === member);
+  return self && !self.learner && self.name !== "" ? { member } : undefined;
+}
+
+/** Waits until the machine has a healthy member. */
+export async function memberHealthy(machine: string, step: Step, ports: Pick<Ports, "talos">): Promise<void> {
+  const options = { every: "10s", within: "15m", planned: { member: "planned" } } as const;
+  const healthy = (signal: AbortSignal) => healthyMember(machine, ports, signal);
+  if (await untilStarted<{ member: string }>(machine, `etcd on ${machine} is a healthy member`, healthy, options, step, ports)) return;
+  throw new TerminalError(`${machine} has not become a healthy member of etcd within ${options.within}`, {
     hint: `talosctl -n ${machine} etcd status, and talosctl -n ${machine} logs etcd`,
   });
 }

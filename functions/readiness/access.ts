@@ -12,8 +12,9 @@ import {
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { awaitsBootstrap } from "../install/problems.ts";
 
-type AccessPorts = Pick<Ports, "cluster" | "inventory" | "talos">;
+type AccessPorts = Pick<Ports, "cluster" | "configs" | "inventory" | "kubeconfig" | "talos">;
 
 /** A failure is confirmed after this time, because an API server that is starting rejects valid requests. */
 const recheckMs = 60_000;
@@ -25,7 +26,7 @@ const maxAsked = 3;
  * request shows that. Every instance checks its own files.
  */
 export function accessController(
-  { localProblems, picture }: Pick<RuntimeContext, "localProblems" | "picture">,
+  { clock, localProblems, picture }: Pick<RuntimeContext, "clock" | "localProblems" | "picture">,
   ports: AccessPorts,
   host: string,
 ): Controller {
@@ -38,7 +39,8 @@ export function accessController(
     runsOn: "all",
     everyMs: 3 * 60_000,
     async reconcile({ signal }): Promise<number | undefined> {
-      const found = (await Promise.all([checkKubernetes(ports, host, signal), checkTalos(ports, host, signal)])).flat();
+      const isNew = await awaitsBootstrap({ clock, picture }, ports);
+      const found = (await Promise.all([isNew ? [] : checkKubernetes(ports, host, signal), checkTalos(ports, host, signal)])).flat();
       // A problem that was listed before a reload or restart needs no new confirmation.
       const listed = await picture.records("attention");
       confirmed = found.filter((one) => previous.some(({ kind }) => kind === one.kind) || listed.has(encodeToken(problemId(one))));

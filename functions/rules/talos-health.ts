@@ -56,6 +56,9 @@ export function misconfigurationOf({ bootErrors = [], pending = [], services = [
   return service && { subject: service.name, error: serviceText(service) };
 }
 
+/** Whether this event of the etcd service says that Talos has tried to join for 30 minutes. Only the next boot tries again. */
+export const isJoinTimeout = (event: string | undefined): boolean => event?.includes("failed to build initial etcd cluster") === true;
+
 /** Whether Talos is in a stage in which its services should run. */
 export const isStarted = ({ status }: Partial<TalosHealth>): boolean => status?.stage === "booting" || status?.stage === "running";
 

@@ -1,9 +1,10 @@
 import type { ActVerb } from "#events";
 import { type FakeConfigs, lineOf } from "./configs.ts";
+import { bootTimeoutMs, etcdJoinTimeoutMs, joinTimeoutEvent, pullTimeoutMs } from "./deadlines.ts";
 import type { FakeEtcd } from "./etcd.ts";
 import type { FakeMachine } from "./machine.ts";
 import type { FakeNetboot } from "./netboot.ts";
-import { type FakeDisk, type FakeSlot, slotOf } from "./system.ts";
+import { type FakeDisk, type FakeSlot, revertUpgrade, slotOf } from "./system.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The parts of the fake world that a machine uses. */
@@ -70,8 +71,7 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
     // Only a version that started and then crashed is rolled back, and only once.
     if (fate !== "crashes" || !system.upgradePending) return;
     starting.later(halfMs + 10_000, () => {
-      system.next = system.next === "a" ? "b" : "a";
-      system.upgradePending = false;
+      revertUpgrade(system);
       starting.restart("firmware");
     });
   };
@@ -135,7 +135,12 @@ export function install(machine: FakeMachine, configuration: string, around: Sur
   const disk = system.disks.find((one) => one.serial === wanted || one.wwid === wanted) ?? (wanted ? undefined : system.disks[0]);
   if (!disk) return;
   const slot = slotOf(lineOf(configuration, "installer") ?? "") ?? booted;
-  starting.later(system.faults.installMs, () => {
+  const { downloadMs = 0, installMs } = system.faults;
+  if (downloadMs >= pullTimeoutMs) {
+    starting.later(pullTimeoutMs, () => starting.restart("firmware"));
+    return;
+  }
+  starting.later(downloadMs + installMs, () => {
     if (system.faults.installerExit !== 0) return;
     overwrite(machine, disk, around, { what: "installed on", version: slot.version });
     did.install += 1;
@@ -144,6 +149,19 @@ export function install(machine: FakeMachine, configuration: string, around: Sur
     system.configuration = configuration;
     system.configuredAt = around.timeline.now();
     starting.restart("kexec");
+  });
+}
+
+/** A control plane without etcd data tries to join for a limited time. Its boot then times out, and the next boot tries again. */
+export function limitJoin({ name, system }: FakeMachine, etcd: FakeEtcd, starting: Starting): void {
+  const hasData = (): boolean => etcd.of(name) !== undefined || etcd.replaced.has(name);
+  if (hasData()) return;
+  starting.later(etcdJoinTimeoutMs, () => {
+    if (hasData()) return;
+    system.etcdFailure ??= joinTimeoutEvent;
+    starting.later(bootTimeoutMs - etcdJoinTimeoutMs, () => {
+      if (!hasData()) starting.restart("firmware");
+    });
   });
 }
 

@@ -1,6 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
-import { install, type Starting, type Surroundings, start } from "./boot.ts";
+import { install, limitJoin, type Starting, type Surroundings, start } from "./boot.ts";
 import { healthyBmc, healthyHost } from "./faults.ts";
 import { applyAtBoot, createFakeFirmware } from "./firmware.ts";
 import { createFakeGpus } from "./gpus.ts";
@@ -33,8 +33,8 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const wakeFollowers = () => {
     for (const wake of system.followers) wake();
   };
-  const log = (message: string) => {
-    system.dmesg.push(`kern: warning: [${new Date(timeline.now()).toISOString()}]: ${message}`);
+  const log = (message: string, facility = "kern") => {
+    system.dmesg.push(`${facility}: warning: [${new Date(timeline.now()).toISOString()}]: ${message}`);
     wakeFollowers();
   };
   const gpus = createFakeGpus(name, facts.gpus, log);
@@ -109,16 +109,28 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       starting.later(inMs, () => {
         system.stage = as;
         if (as === "maintenance") return;
-        node.exists = true;
-        etcd.came();
-        starting.later(host.readyMs, () => {
-          if (reports(timeline.now()) && notReadyOf(machine, timeline.now()) === undefined) system.upgradePending = false;
-        });
+        if (!boot.isDownloading?.()) startServices();
       });
     },
     restart: (by) => change(() => launch(by)),
   };
-  const boot = createFakeBootSequence({ ...starting, system, change: changeNow, isControlPlane: facts.role === "control-plane" });
+  const startServices = (): void => {
+    node.exists = true;
+    etcd.came();
+    if (facts.role === "control-plane") limitJoin(machine, etcd, starting);
+    starting.later(host.readyMs, () => {
+      const now = timeline.now();
+      if (boot.isFinished() && reports(now) && notReadyOf(machine, now) === undefined) system.upgradePending = false;
+    });
+  };
+  const boot = createFakeBootSequence({
+    ...starting,
+    system,
+    change: changeNow,
+    isControlPlane: facts.role === "control-plane",
+    log: (message) => log(message, "user"),
+    servicesStarted: startServices,
+  });
   const launch = (by: "firmware" | "kexec", wasOff = false) => {
     etcd.went(name);
     life += 1;
@@ -131,7 +143,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     system.stage = "booting";
     system.etcdFailure = undefined;
     system.previousDmesg = system.dmesg;
-    system.dmesg = system.dmesg.filter((line) => !line.includes("]: NVRM: "));
+    system.dmesg = system.dmesg.filter((line) => !/\]: (NVRM: |\[talos\] service)/.test(line));
     gpus.started(by === "kexec" ? by : "reboot");
     sickness.started(wasOff ? "power-cycle" : "reboot");
     if (sickness.of("dead-disk") || (by === "kexec" && sickness.of("hangs-in-kexec"))) return;
@@ -194,7 +206,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     armsUsed: new Set(),
     serves,
     isStuck: () => stuck,
-    canRunEtcd: () => !stuck && boot.allowsEtcd(),
+    canRunEtcd: () => !stuck && boot.allowsEtcd() && system.etcdFailure === undefined,
     power() {
       advance();
       return power;

@@ -202,7 +202,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const storage = createFakeStorage();
   const policy = { ...createFakePolicy(), ...options.policy };
   const drills = createFakeDrills(clock);
-  const kubeconfig = createFakeKubeconfig();
+  const kubeconfig = createFakeKubeconfig(options.etcd === true && etcd.members.length === 0);
   const cni = createFakeCni(() => {
     api.hasCni = true;
   });

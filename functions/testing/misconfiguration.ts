@@ -1,6 +1,7 @@
 // Configurations that Talos accepts and cannot run, as recorded from Talos 1.13.9 (`sick-1.13`, `config-effects-1.13`).
 import { lineOf } from "./configs.ts";
-import type { FakeSystem } from "./system.ts";
+import { bootTimeoutMs, failurePauseMs, runtimeCrashEvent } from "./deadlines.ts";
+import { type FakeSystem, revertUpgrade } from "./system.ts";
 
 /** The mistakes that are in effect. Each is the value of the line with the same key in the fake configuration. */
 export interface Mistakes {
@@ -22,6 +23,10 @@ export interface FakeBootSequence {
   mistakes(): Mistakes;
   /** Whether every service has been up in this boot. Until then, Talos reports the stage `booting`. */
   isFinished(): boolean;
+  /** The log of a container runtime that exits at every start of this boot. */
+  runtimeError?(): string | undefined;
+  /** Whether the kubelet and etcd wait for their images. */
+  isDownloading?(): boolean;
   allowsKubelet(): boolean;
   allowsEtcd(): boolean;
   /** Called when Talos starts to boot with the configuration on its disk. Its services start in `inMs` milliseconds. */
@@ -36,11 +41,11 @@ interface Host {
   /** Schedules an event of the current boot. */
   later(ms: number, happen: () => void): void;
   restart(how: "firmware"): void;
+  /** Writes a line of Talos to the kernel log. */
+  log(message: string): void;
+  /** Called when services start later than the API. */
+  servicesStarted(): void;
 }
-
-/** `BootTimeout` and `FailurePauseTimeout` in pkg/machinery/constants/constants.go of Talos 1.13.9. Talos reboots after either. */
-const bootTimeoutMs = 70 * 60_000;
-const failurePauseMs = 35 * 60_000;
 
 /** Follows `system.configuration`, whoever sets it. */
 export function createFakeBootSequence(host: Host): FakeBootSequence {
@@ -48,7 +53,9 @@ export function createFakeBootSequence(host: Host): FakeBootSequence {
   let configuration = system.configuration;
   let mistakes: Mistakes = {};
   let isFinished = true;
-  const isStopped = (): boolean => mistakes.badFile !== undefined || mistakes.badVolume !== undefined;
+  let runtimeError: string | undefined;
+  let isDownloading = false;
+  const isStopped = (): boolean => isDownloading || (runtimeError ?? mistakes.badFile ?? mistakes.badVolume) !== undefined;
   const allowsKubelet = (): boolean => !isStopped() && mistakes.badKubeletFlag === undefined;
   const allowsEtcd = (): boolean => !isStopped() && mistakes.badEtcdFlag === undefined;
   // `StartAllServices` in internal/app/machined/pkg/runtime/v1alpha1/v1alpha1_sequencer_tasks.go waits for extensions too.
@@ -66,6 +73,13 @@ export function createFakeBootSequence(host: Host): FakeBootSequence {
     };
     isFinished ||= canFinish();
   };
+  const endDownload = (): void => {
+    host.change(() => {
+      isDownloading = false;
+      isFinished ||= canFinish();
+    });
+    host.servicesStarted();
+  };
   Object.defineProperty(system, "configuration", {
     get: () => configuration,
     set: (text: string | undefined) => host.change(() => configure(text)),
@@ -74,6 +88,8 @@ export function createFakeBootSequence(host: Host): FakeBootSequence {
   return {
     mistakes: () => mistakes,
     isFinished: () => isFinished,
+    runtimeError: () => runtimeError,
+    isDownloading: () => isDownloading,
     allowsKubelet,
     allowsEtcd,
     start(inMs) {
@@ -83,11 +99,18 @@ export function createFakeBootSequence(host: Host): FakeBootSequence {
         badFile: lineOf(configuration, "badFile"),
         badVolume: lineOf(configuration, "badVolume"),
       };
+      const { badRuntimes, serviceDownloadMs } = system.faults;
+      runtimeError = badRuntimes?.[system.running?.version ?? ""];
+      if (runtimeError !== undefined) host.log(`[talos] service[cri](Waiting): ${runtimeCrashEvent(runtimeError)}`);
+      isDownloading = serviceDownloadMs !== undefined && configuration !== undefined;
+      if (isDownloading) host.later(inMs + (serviceDownloadMs ?? 0), endDownload);
       isFinished = canFinish();
       // The wait for a volume has no timeout.
       if (isFinished || mistakes.badVolume !== undefined) return;
       host.later(inMs + (mistakes.badFile === undefined ? bootTimeoutMs : failurePauseMs), () => {
-        if (!isFinished) host.restart("firmware");
+        if (isFinished) return;
+        revertUpgrade(system);
+        host.restart("firmware");
       });
     },
   };

@@ -10,11 +10,13 @@ export interface FakeKubeconfig extends Kubeconfig {
   fails: string | undefined;
 }
 
-export function createFakeKubeconfig(): FakeKubeconfig {
+/** @param isNew the cluster has not been created, so there is no kubeconfig until one is kept */
+export function createFakeKubeconfig(isNew = false): FakeKubeconfig {
   const kubeconfig: FakeKubeconfig = {
     texts: [],
     fails: undefined,
     where: () => "/lightsout/kubeconfig",
+    isMissing: () => isNew && kubeconfig.texts.length === 0,
     async keep(text) {
       if (kubeconfig.fails !== undefined) throw new LightsoutError("LO_KUBECONFIG", kubeconfig.fails);
       kubeconfig.texts.push(text);

@@ -1,6 +1,7 @@
 // What Kubernetes, Talos and the BMC show of a machine's sicknesses, in their own words.
 import type { BootError, MachineStatus, TalosService } from "#adapters/os/port.ts";
 import type { Hardware, PartKind } from "#events";
+import { runtimeCrashEvent } from "./deadlines.ts";
 import type { FakeMachine } from "./machine.ts";
 
 /** Whether the container runtime is down, so that no pod can end. */
@@ -37,6 +38,18 @@ const exited = (name: string): TalosService => ({
 const crash = (name: string, code: number, log: string): string =>
   `Error running Containerd(${name}), going to restart forever: task "${name}" failed: exit code ${code}: ${log}`;
 
+/** The state of the kubelet or etcd before it can start. */
+function unstarted({ boot }: FakeMachine, name: string): TalosService | undefined {
+  if (boot.runtimeError?.() !== undefined) return waiting(name, 'service "cri" to be "up"');
+  return boot.isDownloading?.() ? { name, state: "Preparing", message: "Running pre state" } : undefined;
+}
+
+function criOf(machine: FakeMachine): TalosService {
+  const log = machine.boot.runtimeError?.();
+  if (log !== undefined) return { name: "cri", state: "Waiting", healthy: false, message: runtimeCrashEvent(log) };
+  return hasDeadRuntime(machine) ? unhealthy("cri") : healthy("cri");
+}
+
 function kubeletOf(machine: FakeMachine): TalosService {
   if (machine.reports()) return healthy("kubelet");
   if (machine.sickness.of("waits-for-time")) return waiting("kubelet", "time sync");
@@ -47,6 +60,8 @@ function kubeletOf(machine: FakeMachine): TalosService {
 }
 
 function etcdOf(machine: FakeMachine): TalosService {
+  const { etcdFailure } = machine.system;
+  if (etcdFailure !== undefined) return { name: "etcd", state: "Failed", message: etcdFailure };
   const flag = machine.boot.mistakes().badEtcdFlag;
   if (flag === undefined) return healthy("etcd");
   return unhealthy("etcd", crash("etcd", 2, `flag provided but not defined: -${flag}`));
@@ -70,9 +85,9 @@ export function servicesOf(machine: FakeMachine): TalosService[] {
   const { unconfiguredExtension } = machine.boot.mistakes();
   return [
     ...early,
-    hasDeadRuntime(machine) ? unhealthy("cri") : healthy("cri"),
-    ...(machine.facts.role === "control-plane" ? [etcdOf(machine)] : []),
-    kubeletOf(machine),
+    criOf(machine),
+    ...(machine.facts.role === "control-plane" ? [unstarted(machine, "etcd") ?? etcdOf(machine)] : []),
+    unstarted(machine, "kubelet") ?? kubeletOf(machine),
     ...(failed ? [exited(failed.service)] : []),
     ...(unconfiguredExtension === undefined ? [] : [waiting(`ext-${unconfiguredExtension}`, "extension service config")]),
   ];
@@ -101,7 +116,8 @@ export function statusOf(machine: FakeMachine): MachineStatus {
     ...(services.length > 0 ? [{ name: "services", reason: services.join(", ") }] : []),
     ...(machine.isReady() ? [] : [{ name: "nodeReady", reason: host.sick ?? `node "${facts.node}" is not ready` }]),
   ];
-  return { stage: waits || !boot.isFinished() ? "booting" : "running", ready: unmet.length === 0, unmet };
+  const isBooting = waits || !boot.isFinished() || system.etcdFailure !== undefined;
+  return { stage: isBooting ? "booting" : "running", ready: unmet.length === 0, unmet };
 }
 
 /** How many GPUs are not on the bus, without a fault that the driver has logged. */

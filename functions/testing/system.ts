@@ -71,7 +71,7 @@ export interface FakeSystem {
   readonly pulled: Set<string>;
   /** A snapshot of etcd that was uploaded for recovery. */
   uploaded: Uint8Array | undefined;
-  /** Why etcd has not started after the last bootstrap of this boot. */
+  /** Why etcd has not started in this boot: its bootstrap has failed, or it has given up joining. */
   etcdFailure: string | undefined;
 }
 
@@ -84,6 +84,14 @@ export interface TalosFaults {
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
   /** The Kubernetes components that exit at every start, such as `kube-apiserver:v1.37.0`, each with its log. */
   badComponents?: Readonly<Record<string, string>>;
+  /** The versions of Talos whose container runtime exits at every start, each with its log. Talos rolls back after 70 minutes. */
+  badRuntimes?: Readonly<Record<string, string>>;
+  /** How long the registry withholds the installer of a first installation. Talos gives up after 20 minutes. */
+  downloadMs?: number;
+  /** How long it withholds the images of the kubelet and etcd in each boot. */
+  serviceDownloadMs?: number;
+  /** A worker gets no certificate until it is installed, as behind a load balancer that does not forward port 50001. */
+  closedWhileInstalling?: boolean;
   /** The installer's exit code. Default 0. */
   installerExit: number;
   /** How long the installer takes. Default 20 s. */
@@ -170,6 +178,12 @@ export function installBeside(system: FakeSystem, slot: FakeSlot): void {
   system.slots[other] = slot;
   system.next = other;
   system.upgradePending = true;
+}
+
+/** After a failed boot, makes the other slot start next if an upgrade is unconfirmed (internal/app/machined/revert.go). */
+export function revertUpgrade(system: FakeSystem): void {
+  if (system.upgradePending) system.next = system.active === "a" ? "b" : "a";
+  system.upgradePending = false;
 }
 
 /** The version and schematic in the name of an installer image, such as `factory.talos.dev/metal-installer/<schematic>:v1.13.9`. */

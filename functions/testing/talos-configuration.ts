@@ -27,8 +27,15 @@ export function createFakeConfiguration(
   /** Stands for the timer that reverts a trial. */
   let trial: object | undefined;
 
+  // Until it is installed, Talos looks for the install disk among its own (RuntimeValidate in v1alpha1_validation.go, v1.13.9).
+  const missingDisk = (config: string) => {
+    const wanted = lineOf(config, "disk");
+    const isFound = wanted === undefined || system.disks.some(({ serial, wwid }) => serial === wanted || wwid === wanted);
+    return system.stage === "installing" && !isFound ? "no disks matched the expression" : undefined;
+  };
   const judge = (config: string) =>
-    faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
+    faults.refusesConfig ??
+    (config.includes("machine:") ? (lineOf(config, "mistake") ?? missingDisk(config)) : "the v1alpha1 document is missing");
   const needsReboot = (config: string) =>
     minor() < 14 && ["files", "badFile"].some((key) => lineOf(config, key) !== lineOf(system.configuration, key));
   const take = (config: string) => {

@@ -59,6 +59,7 @@ export function createTalosContext(
   const listens = () => {
     const from = machine.listensFrom();
     if (options.around.timeline.now() < from) return false;
+    if (faults.closedWhileInstalling && system.stage === "installing") return false;
     if (facts.role === "control-plane" || from === Number.NEGATIVE_INFINITY) return true;
     const controlPlanes = options.machines().filter((one) => one.facts.role === "control-plane");
     return controlPlanes.length === 0 || controlPlanes.some((one) => one.lastUp() >= from);

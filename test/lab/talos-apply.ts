@@ -3,6 +3,7 @@ import { type ApplyConfigurationRequest, ApplyConfigurationRequest_Mode as Mode 
 import type { LabScene } from "./talos-api.ts";
 import { readLabConfig } from "./talos-config.ts";
 import { nameOf, refuse } from "./talos-rules.ts";
+import { selectDisk } from "./talos-storage.ts";
 import { invalid, needsReboot, unreadable } from "./talos-validation.ts";
 
 const summaries: Readonly<Record<number, string>> = {
@@ -25,7 +26,10 @@ export function applyConfiguration(scene: LabScene, { data, dryRun, mode: asked,
   if (isSmall && unread) refuse(Code.Unknown, `failed to parse config: ${unread}`);
   const wrong = unread ?? invalid(text, os.running().version);
   if (wrong) refuse(Code.InvalidArgument, wrong);
-  const complete = readLabConfig(text)?.complete;
+  const { complete, install } = readLabConfig(text) ?? {};
+  // Until it is installed, Talos looks for the install disk among its own (1.13.9: RuntimeValidate in v1alpha1_validation.go).
+  if (os.stage() === "installing" && typeof selectDisk(os.storage.disks, install) === "string")
+    refuse(Code.InvalidArgument, "no disks matched the expression");
   if (os.config !== undefined && !complete) {
     const hint = "did you mean to patch the machine config instead?";
     refuse(Code.InvalidArgument, `the applied machine configuration doesn't contain v1alpha1 config, ${hint}`);

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
 import { isAtLeast } from "#events";
+import { bootTimeoutMs, runtimeCrashEvent } from "#functions/testing/deadlines.ts";
 import type { Life } from "./talos-life.ts";
 import { extensionsWithConfig, knownFlags } from "./talos-names.ts";
 import type { TalosOs } from "./talos-os.ts";
@@ -38,8 +39,15 @@ export const createBootState = (startedAt: number): BootState => ({
 export const unknownFlag = (os: TalosOs, program: keyof typeof knownFlags): string | undefined =>
   os.reading()?.flags[program].find((flag) => !knownFlags[program].includes(flag));
 
+/** The last event of cri in a version in which it exits at every start (recording failed-upgrade-1.13). */
+export const runtimeCrash = (os: TalosOs): string | undefined =>
+  os.faults.badVersions.get(os.running().version) === "no-runtime"
+    ? runtimeCrashEvent("containerd: failed to load TOML: /etc/cri/containerd.toml")
+    : undefined;
+
 /** Talos restarts the kubelet whenever its configuration changes, also on trial (recording sick-1.13). */
-export const kubeletRuns = (os: TalosOs): boolean => os.servicesRun() && !os.boot.kubeletHangs && unknownFlag(os, "kubelet") === undefined;
+export const kubeletRuns = (os: TalosOs): boolean =>
+  os.servicesRun() && !os.boot.kubeletHangs && (runtimeCrash(os) ?? unknownFlag(os, "kubelet")) === undefined;
 
 /** Whether an extension's service waits for its ExtensionServiceConfig. */
 export const lacksConfig = (os: TalosOs, extension: string): boolean =>
@@ -49,6 +57,7 @@ export const lacksConfig = (os: TalosOs, extension: string): boolean =>
 function failingService(os: TalosOs): string | undefined {
   if (os.boot.kubeletHangs) return "kubelet not healthy";
   if (!kubeletRuns(os)) return "kubelet not running";
+  if (os.boot.etcdFailure) return "etcd not running";
   return os.boot.etcdFlag === undefined ? undefined : "etcd not healthy";
 }
 
@@ -71,15 +80,19 @@ export function unmetConditions(os: TalosOs, haveServicesStarted: boolean, isNod
   ];
 }
 
-/** Talos's BootTimeout. */
-const bootTimeoutMs = 70 * 60_000;
+/** After a fatal error, Talos reverts an upgrade that is not confirmed, and reboots (1.13.9: main.go and revert.go in internal/app/machined). */
+export function failBoot(os: TalosOs): void {
+  if (os.upgradePending) os.storage.next = os.storage.next === "a" ? "b" : "a";
+  os.upgradePending = false;
+  os.host.press("reset", "talos");
+}
 
 /** Waits while the boot is blocked. After the timeout Talos reboots, and this rejects. */
 async function waitWhile({ clock, os, pause }: Life, isBlocked: () => boolean, timeoutMs: number): Promise<void> {
   const deadline = clock.mono() + timeoutMs;
   while (isBlocked()) {
     if (clock.mono() >= deadline) {
-      os.host.press("reset", "talos");
+      failBoot(os);
       throw new Error("the boot sequence failed");
     }
     await pause(1000);
@@ -115,9 +128,11 @@ export async function writeUserFiles(life: Life): Promise<void> {
 }
 
 /** The stage stays `booting` until every service is up, including extensions (StartAllServices in v1alpha1_sequencer_tasks.go). */
-export function waitForServices(life: Life): Promise<void> {
-  const { os } = life;
+export function waitForServices(life: Life, since: number): Promise<void> {
+  const { clock, os } = life;
+  const crash = runtimeCrash(os);
+  if (crash !== undefined) os.host.kernelLog.write(`[talos] service[cri](Waiting): ${crash}`, "user");
   const isBlocked = (): boolean => failingService(os) !== undefined || os.extensions().some(({ name }) => lacksConfig(os, name));
   if (isBlocked() && os.stage() === "booting") os.enter("booting", true);
-  return waitWhile(life, isBlocked, bootTimeoutMs);
+  return waitWhile(life, isBlocked, since + bootTimeoutMs - clock.mono());
 }

@@ -10,9 +10,13 @@ export interface TalosFaults {
   drainHangs: boolean;
   /**
    * What is wrong with a version: `crashes` (user space fails: falls back to the other slot), `hangs` (the kernel: falls back to
-   * nothing), `needs-kexec` (starts by kexec, never from firmware).
+   * nothing), `needs-kexec` (starts by kexec, never from firmware), `no-runtime` (cri never starts: falls back when the boot times out).
    */
-  readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
+  readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec" | "no-runtime">;
+  /** The installer of a first installation cannot be downloaded while this is set. */
+  registryDown: boolean;
+  /** A worker gets no certificate until it is installed, as behind a load balancer that does not forward port 50001. */
+  closedWhileInstalling: boolean;
   /** The static pods that exit at every start, such as `kube-apiserver`, each with the line that it logs. */
   readonly crashingPods: Map<string, string>;
   /** How the installer ends: an exit code, or without one. */
@@ -37,6 +41,8 @@ export const createTalosFaults = (): TalosFaults => ({
   sequenceFails: undefined,
   drainHangs: false,
   badVersions: new Map(),
+  registryDown: false,
+  closedWhileInstalling: false,
   crashingPods: new Map(),
   installer: 0,
   installerWaits: false,

@@ -1,7 +1,8 @@
 import { ConfigLoadErrorEventSchema } from "#adapters/os/talos/gen/events_pb.ts";
 import { type Clock, messageOf } from "#events";
+import { pullTimeoutMs } from "#functions/testing/deadlines.ts";
 import type { StartHow } from "./host.ts";
-import { mountEphemeral, unknownFlag, waitForServices, writeUserFiles } from "./talos-boot.ts";
+import { failBoot, mountEphemeral, runtimeCrash, unknownFlag, waitForServices, writeUserFiles } from "./talos-boot.ts";
 import { readLabConfig } from "./talos-config.ts";
 import { installerSlot } from "./talos-installer.ts";
 import type { Found, TalosOs } from "./talos-os.ts";
@@ -49,11 +50,8 @@ async function start(life: Life, { slot, how, from, args }: Found & { readonly h
   os.boots.push({ how, version: slot.version });
   if (fate === "hangs" || (fate === "needs-kexec" && how === "firmware")) return;
   if (fate === "crashes") {
-    // Only what started and then failed falls back, and only once.
-    if (os.upgradePending) os.storage.next = os.storage.next === "a" ? "b" : "a";
-    os.upgradePending = false;
     await life.pause(crashMs);
-    os.host.press("reset", "talos");
+    failBoot(os);
     return;
   }
   life.runs(slot);
@@ -119,9 +117,12 @@ async function installUnattended(life: Life, text: string): Promise<void> {
 
 /** The maintenance service waits up to 10 s for its open streams. Then a worker needs a certificate from a control plane. */
 async function reopenPort(life: Life): Promise<void> {
+  const { faults, slots } = life.os;
+  const isBlank = !slots.a && !slots.b;
   life.closePort(true);
   if (life.os.events.subscribers() > 0) await life.pause(10_000);
-  while (life.os.reading()?.role === "worker" && !life.findsControlPlane()) await life.pause(1000);
+  const isCertified = (): boolean => life.findsControlPlane() && !(isBlank && faults.closedWhileInstalling);
+  while (life.os.reading()?.role === "worker" && !isCertified()) await life.pause(1000);
   life.closePort(false);
 }
 
@@ -132,6 +133,8 @@ async function install(life: Life, text: string): Promise<void> {
   if (typeof disk === "string") throw new Error(`failed to install: ${disk}`);
   const slot = wanted?.image === undefined ? os.running() : installerSlot(wanted.image);
   if (!slot) throw new Error(`failed to install: failed to pull ${wanted?.image}: not found`);
+  for (const end = life.clock.mono() + pullTimeoutMs; os.faults.registryDown; await life.pause(1000))
+    if (life.clock.mono() >= end) throw new Error(`failed to install: failed to pull ${wanted?.image}: timeout`);
   os.say(`installing Talos ${slot.version} to disk /dev/${disk.id}`);
   os.storage.partition(disk.id);
   // Any disk with a META partition is the system disk (1.9.0 to 1.14: controllers/block/system_disk.go).
@@ -149,9 +152,10 @@ async function runServices(life: Life): Promise<void> {
   await writeUserFiles(life);
   os.boot.etcdFlag = unknownFlag(os, "etcd");
   life.runServices(true);
+  const since = life.clock.mono();
   await life.pause(life.readyMs);
-  if (os.reading()?.role === "control-plane" && os.boot.etcdFlag === undefined) await life.startEtcd(life.pause);
-  await waitForServices(life);
+  if (os.reading()?.role === "control-plane" && (os.boot.etcdFlag ?? runtimeCrash(os)) === undefined) await life.startEtcd(life.pause);
+  await waitForServices(life, since);
   if (os.stage() !== "booting") return;
   if (!life.nodeReady()) {
     os.enter("running", true);

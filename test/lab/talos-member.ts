@@ -1,3 +1,4 @@
+import { etcdJoinTimeoutMs, joinTimeoutEvent } from "#functions/testing/deadlines.ts";
 import type { LabEtcd, LabMember } from "./talos-etcd.ts";
 import type { TalosOs } from "./talos-os.ts";
 
@@ -11,7 +12,7 @@ export interface TalosMembership {
   hasData(): boolean;
   join(options?: { learner?: boolean }): LabMember;
   begin(snapshot?: Buffer): void;
-  /** Resolves when etcd runs here: as the same member as before, or as soon as there is a cluster to join. */
+  /** Resolves when etcd runs here: as the same member as before, or as soon as there is a cluster to join. Or when it gives up. */
   start(pause: (ms: number) => Promise<void>): Promise<void>;
   leave(): void;
 }
@@ -35,7 +36,12 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
     join: (options) => keep(etcd.join(name(), up, options)),
     begin: (snapshot) => void keep(etcd.begin(name(), up, snapshot)),
     async start(pause) {
-      for (;;) {
+      const { boot, clock } = os();
+      for (const end = clock.mono() + etcdJoinTimeoutMs; ; ) {
+        if (!membership.hasData() && clock.mono() >= end) {
+          boot.etcdFailure ??= { message: joinTimeoutEvent, at: clock.now() };
+          return;
+        }
         const own = membership.own();
         if (own && !own.learner && etcd.quorate()) return;
         // A machine without data removes the member that has its name, and joins. A removed member must be wiped first

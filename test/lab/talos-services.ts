@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, type ServiceImpl } from "@connectrpc/connect";
 import type { MachineService, ServiceInfoSchema } from "#adapters/os/talos/gen/machine_pb.ts";
 import type { LabScene } from "./talos-api.ts";
-import { lacksConfig, unknownFlag } from "./talos-boot.ts";
+import { lacksConfig, runtimeCrash, unknownFlag } from "./talos-boot.ts";
 import { moduleErrors } from "./talos-kernel.ts";
 import { refuse } from "./talos-rules.ts";
 import { containerLog } from "./talos-static-pods.ts";
@@ -66,12 +66,16 @@ function extension({ os }: LabScene, name: string): LabService {
 /** The services of a machine. Until the last phase of its boot, the kubelet, cri and etcd are not even listed. */
 export function servicesOf(scene: LabScene): LabService[] {
   const { os } = scene;
-  const controlPlane = os.reading()?.role === "control-plane" ? [etcd(scene), healthy("trustd")] : [];
+  const event = runtimeCrash(os);
+  const cri = event === undefined ? healthy("cri") : { id: "cri", state: "Waiting", events: [event] };
+  const afterCri = (service: LabService): LabService =>
+    event === undefined ? service : { id: service.id, state: "Waiting", events: ['Waiting for service "cri" to be "up"'] };
+  const controlPlane = os.reading()?.role === "control-plane" ? [afterCri(etcd(scene)), healthy("trustd")] : [];
   const extensions = os.extensions().filter(({ name }) => !name.includes("kernel-modules"));
   return [
     ...(os.config !== undefined || scene.minor() >= 13 ? [healthy("apid")] : []),
     ...["containerd", "machined", "syslogd", "udevd"].map(healthy),
-    ...(os.servicesRun() ? [healthy("cri"), kubelet(scene), ...controlPlane] : []),
+    ...(os.servicesRun() ? [cri, afterCri(kubelet(scene)), ...controlPlane] : []),
     ...extensions.map(({ name }) => extension(scene, name)),
   ].sort((one, other) => one.id.localeCompare(other.id));
 }

@@ -1,4 +1,5 @@
 import type { Crash, CrashSource, CrashSummary, CrashText } from "#adapters/operator/crashes.ts";
+import { humanDuration } from "#events";
 import { segment } from "../client.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -11,8 +12,12 @@ const sourceNames: Readonly<Record<CrashSource, string>> = {
 };
 
 /** The time of an outage, and the line that explains it. */
-export const crashLine = ({ line, source, start }: CrashSummary): string =>
-  `${start}: ${source ? `${line} (${sourceNames[source]})` : "no cause found in the logs"}`;
+export function crashLine({ line, logEndsBeforeMs, source, start }: CrashSummary): string {
+  if (source) return `${start}: ${line} (${sourceNames[source]})`;
+  const none = `${start}: no cause found in the logs`;
+  if (logEndsBeforeMs === undefined) return none;
+  return `${none}. The kernel log ends ${humanDuration(logEndsBeforeMs)} before the outage, and a crash loses about its last minute`;
+}
 
 const textLines = ({ error, lines, source }: CrashText): string[] => [
   "",

@@ -8,6 +8,7 @@ export const crashSummary = z.strictObject({
   start: z.string(),
   line: z.string().exactOptional().describe("the log line that best explains the outage"),
   source: source.exactOptional(),
+  logEndsBeforeMs: z.number().exactOptional().describe("how long before the outage the saved kernel log ends"),
 });
 
 export const crash = crashSummary.extend({

@@ -15,6 +15,12 @@ export const clusterHelp = {
       "A run that has started to act waits for up to a day with its timeouts paused. Then it fails, and its machine is quarantined.",
     ],
   },
+  "no-cluster": {
+    meaning:
+      "The file in cluster.kubeconfig does not exist, and Lightsout has never seen a healthy Node. Machines that are off raise no alarm.",
+    causes: "The cluster has not been created yet, or its kubeconfig is somewhere else.",
+    steps: [step("Create the cluster, or copy the kubeconfig of an existing cluster to that file", "lightsout bootstrap")],
+  },
   "new-nodes": {
     meaning: "Nodes joined the cluster that are not in lightsout.yaml. Lightsout does not recover them.",
     causes: "A machine was added or renamed.",

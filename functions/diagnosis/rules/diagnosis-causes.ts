@@ -30,7 +30,7 @@ import {
   runtimeDown,
   tainted,
 } from "./diagnosis-of-node.ts";
-import { misconfigured, sickEtcd, unfinishedBoot, wrongClock } from "./diagnosis-of-talos.ts";
+import { abandonedJoin, misconfigured, sickEtcd, unfinishedBoot, wrongClock } from "./diagnosis-of-talos.ts";
 import type { Rule } from "./diagnosis-rule.ts";
 
 /** From cause to symptom. The first rule that finds something gives the diagnosis. */
@@ -43,6 +43,7 @@ export const causes: readonly Rule[] = [
   wrongClock,
   // Talos restarts such a machine again and again.
   misconfigured,
+  abandonedJoin,
   restarting,
   stuckShutdown,
   brokenDisk,

@@ -1,9 +1,9 @@
 import type { Clue } from "#adapters/operator/port.ts";
 import { wrongDateRemedy } from "#adapters/os/port.ts";
-import { correctionAdvice, isStarted } from "../../rules/talos-health.ts";
+import { correctionAdvice, isJoinTimeout, isStarted } from "../../rules/talos-health.ts";
 import { noted, ofBoot, ofCertificate, ofService, ofTalos } from "./diagnosis-evidence.ts";
 import { type ConfigChange, isRetryingBoot, type Symptoms } from "./diagnosis-facts.ts";
-import { hands, type Rule, talosctl } from "./diagnosis-rule.ts";
+import { hands, type Rule, reboot, talosctl } from "./diagnosis-rule.ts";
 import { isReady, reports, serviceOf } from "./diagnosis-signs.ts";
 
 // Causes that only Talos shows. `causes` has their order.
@@ -40,6 +40,19 @@ export const wrongClock: Rule = (symptoms) =>
     remedy: hands,
     hands: wrongDateRemedy,
   };
+
+export const abandonedJoin: Rule = (symptoms) => {
+  const service = serviceOf(symptoms, "etcd");
+  if (service?.state !== "Failed" || !isJoinTimeout(service.message)) return undefined;
+  return {
+    code: "etcd-unhealthy",
+    subject: "join",
+    summary: "etcd has stopped trying to join the cluster",
+    evidence: [ofService(service, symptoms)],
+    remedy: reboot,
+    hands: `Check that it reaches the other control planes on ports 2379 and 2380, then reboot it (${talosctl(symptoms)} reboot)`,
+  };
+};
 
 export const sickEtcd: Rule = (symptoms) => {
   const { etcdFault, lastChange } = symptoms.record?.os ?? {};

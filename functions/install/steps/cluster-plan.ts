@@ -1,7 +1,8 @@
 import type { Declared } from "#adapters/machineconfig/port.ts";
-import { explain, type Json, RefusedError } from "#events";
+import { explain, type Json, listed, RefusedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { controlPlanesOf } from "../../probes/etcd-picture.ts";
 import { type DiskPlan, identityOf, installsOf } from "./disks.ts";
 import { whatItDoes } from "./unused.ts";
 
@@ -11,6 +12,8 @@ export type ClusterPlan = {
   readonly machines: readonly PlannedMachine[];
   readonly network: string;
   readonly kubeconfig: string;
+  /** The machines without a version of Talos, if there are any. */
+  readonly leftOut?: readonly string[];
 } & { readonly [key: string]: Json | undefined };
 
 type PlannedMachine = {
@@ -27,23 +30,29 @@ type PlannedMachine = {
 type Planning = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "cni" | "kubeconfig" | "restrictions">;
 
 /**
- * Looks at every machine that has Talos declared. Refuses if the cluster already exists, and otherwise names everything that prevents its
+ * Looks at every machine that has a version of Talos declared. Refuses if the cluster already exists, and otherwise names everything that prevents its
  * creation, such as machines that run something and wrong configurations.
  *
  * @param isOurs this run has started the cluster's etcd, and was interrupted
  */
 export async function planCluster(ports: Planning, signal?: AbortSignal, isOurs = false): Promise<ClusterPlan> {
   if (!isOurs) await requireNoCluster(ports, signal);
-  const declared = ports.inventory.machines().filter(({ name }) => ports.configs.has(name));
+  // A machine without a schematic gets the empty one.
+  const isDeclared = (name: string): boolean => ports.configs.has(name) || ports.configs.versions?.(name)?.version !== undefined;
+  const declared = ports.inventory.machines().filter(({ name }) => isDeclared(name));
+  const leftOut = ports.inventory.machines().flatMap(({ name }) => (isDeclared(name) ? [] : name));
   const ordered = [...declared.filter(({ role }) => role === "control-plane"), ...declared.filter(({ role }) => role === "worker")];
   const looked = await Promise.all(ordered.map(({ name, role }) => planMachine(name, role, ports, signal)));
   const wrong = looked.filter((one) => typeof one === "string");
-  if (ordered[0]?.role !== "control-plane") wrong.unshift("no control plane is declared");
+  if (ordered[0]?.role !== "control-plane") wrong.unshift(whyNoControlPlane(controlPlanesOf(ports)));
   if (wrong.length > 0)
     throw new RefusedError(`The cluster cannot be created: ${wrong.join("; ")}`, { hint: "Nothing was done. Correct this first" });
   const machines = looked.filter((one) => typeof one !== "string");
-  return { machines, network: ports.cni.describe(), kubeconfig: ports.kubeconfig.where() };
+  return { machines, network: ports.cni.describe(), kubeconfig: ports.kubeconfig.where(), ...(leftOut.length > 0 && { leftOut }) };
 }
+
+const whyNoControlPlane = (withRole: readonly string[]): string =>
+  withRole.length > 0 ? `talos.version is not set for ${listed(withRole)}` : "no control plane is declared (role: control-plane)";
 
 async function requireNoCluster(ports: Planning, signal?: AbortSignal): Promise<void> {
   const exists = (why: string) =>

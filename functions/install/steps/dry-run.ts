@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import type { Talos } from "#adapters/os/port.ts";
 import { DeviceError, isOlder, minorOf, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { controlPlanesOf } from "../../probes/etcd-picture.ts";
@@ -18,7 +19,7 @@ export type Checked = {
 
 /**
  * Has Talos check a machine's new configuration in a dry run, and refuses if the release to be installed rejects it. The machine itself is
- * asked first. If it is silent or runs another release, the control planes are asked, which have the cluster's secrets anyway. A machine in
+ * asked first. If it is silent or runs another release, the installed control planes are asked, which have the cluster's secrets anyway. A machine in
  * maintenance is not authenticated, so only an act sends it a configuration.
  *
  * @param disks as they were read just now, which has proven the identity of a machine that answers
@@ -30,7 +31,7 @@ export async function requireAccepted(machine: string, disks: DiskPlan, ports: A
   const itself = disks.unread === undefined ? [machine] : [];
   let objection: string | undefined;
   for (const judges of [itself, controlPlanesOf(ports).filter((name) => name !== machine)]) {
-    const answers = await Promise.all(judges.map((judge) => dryRun(judge, text, ports, signal)));
+    const answers = await Promise.all(judges.map((judge) => dryRun(judge, judge === machine, text, ports, signal)));
     const binding = answers.find((answer) => answer && holdsFor(version, answer));
     if (binding?.refusal !== undefined) {
       throw new RefusedError(`The configuration of ${machine} is invalid. ${binding.refusal}`, {
@@ -70,11 +71,19 @@ interface Answer {
 const holdsFor = (version: string, { refusal = "", tag }: Answer) =>
   minorOf(tag) === minorOf(version) && !(isOlder(tag, version) && /unknown keys|not registered/.test(refusal));
 
+/** Until it is installed, Talos looks for the install disk of any configuration among its own disks. */
+async function isInstalled(talos: Talos, signal: AbortSignal): Promise<boolean> {
+  const { stage } = await talos.status(signal);
+  if (stage !== "booting") return stage !== "installing" && stage !== "maintenance";
+  return (await talos.disks(signal)).some(({ system }) => system) && !(await talos.unfinishedInstall?.(signal));
+}
+
 /** Returns `undefined` if the machine cannot be asked. */
-async function dryRun(judge: string, config: string, ports: Asking, signal: AbortSignal): Promise<Answer | undefined> {
+async function dryRun(judge: string, isOwn: boolean, config: string, ports: Asking, signal: AbortSignal): Promise<Answer | undefined> {
   try {
     const talos = ports.talos.of(judge);
     const { tag } = await talos.version(signal);
+    if (!isOwn && !(await isInstalled(talos, signal))) return undefined;
     const why = await talos.judgeConfiguration(config, signal);
     return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} refuses it: ${why}` };
   } catch (error) {

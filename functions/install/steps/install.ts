@@ -1,26 +1,15 @@
 import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
 import type { BootProfile } from "#adapters/netboot/port.ts";
-import {
-  type Act,
-  DeviceError,
-  explain,
-  factoryInstallerIn,
-  type Json,
-  type Observation,
-  present,
-  RefusedError,
-  type Step,
-  TerminalError,
-} from "#events";
+import { type Act, DeviceError, type Json, type Observation, present, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { endArm, whileArmed } from "../../fragments/arm.ts";
 import { clearOverride, requireBootOnce } from "../../fragments/boot.ts";
 import { requireNoMember } from "../../fragments/etcd.ts";
 import { asRefusal, onlyIf } from "../../fragments/steps.ts";
 import { bootTimeout } from "../../probes/lost.ts";
-import { isDisk } from "../../rules/disks.ts";
 import { type DiskPlan, mustBe, requireAgreed, targetOf } from "./disks.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
+import { answersAsOurs, runsAsDeclared } from "./installed.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
 import type { RebuiltSystem } from "./rebuilt-system.ts";
 
@@ -31,8 +20,8 @@ export type BeforeInstall =
   | { readonly is: "off"; readonly profile: BootProfile; readonly checked?: Checked }
   | { readonly is: "maintenance" };
 
-/** Timeout from the configuration to the installed system. It includes the download of the installer's image. */
-const installTimeout = "30m";
+/** If the response to a configuration is lost, this many silent looks in a row show that maintenance mode has ended. */
+const silentLooks = 3;
 
 /** Refuses a machine without a declared configuration, or with errors in it. */
 export async function requireValidConfig(
@@ -118,7 +107,7 @@ export async function installMachine(
     }
     await configure(machine, agreed, undefined, step, ports);
   }
-  await answersAsOurs(machine, step, ports);
+  await answersAsOurs(machine, agreed, step, ports);
   const sent = found.is === "off" && way.by !== "first";
   const image = sent && way.by === "media" ? way.uri : undefined;
   if (sent || step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports, image);
@@ -176,11 +165,16 @@ async function requireReadableDisks(
 function firstConfiguration(machine: string, agreed: DiskPlan, at: string | undefined, ports: Installing): Act {
   /** Composed right before the guards are asked: people and guards may have taken hours since the disks were read. */
   let configuration = "";
-  const look = async (signal: AbortSignal): Promise<Observation> => {
+  let isTaken = false;
+  let silences = 0;
+  const look = async (isSent: boolean, signal: AbortSignal): Promise<Observation> => {
     // Once the machine has its configuration, it answers at its usual address.
     const usual = ports.talos.of(machine).presence(signal);
     const [{ is, seen }, now] = await Promise.all([at === undefined ? usual : ports.talos.of(machine, at).presence(signal), usual]);
     if (now.is === "ours") return { is: "done", seen: now.seen };
+    // A worker's port may stay closed until it is installed. The next steps wait for that, and never send the configuration again.
+    silences = isSent && is === "silent" ? silences + 1 : 0;
+    if (silences >= (isTaken ? 1 : silentLooks)) return { is: "done", seen: `it has left maintenance mode (${seen})` };
     return { is: is === "maintenance" ? "not-done" : "cannot-tell", seen };
   };
   const compose = async (signal: AbortSignal) => {
@@ -191,7 +185,8 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
   return onlyIf(compose, {
     machine,
     verb: "configure",
-    observe: look,
+    before: (signal) => look(false, signal),
+    observe: (signal) => look(true, signal),
     async perform(permit) {
       // From here on every start must boot from the disk, or the machine could be installed twice.
       await ports.netboot.arms.consume(machine, permit.run, "its configuration is being applied");
@@ -203,70 +198,15 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
       try {
         // Only the mode is kept: the other details may quote secrets of the configuration.
         const { mode } = await ports.talos.of(machine, at).maintenance.applyConfiguration(permit, configuration);
+        isTaken = true;
         return `taken, ${mode}`;
       } catch (error) {
         // Talos refused the configuration, and would refuse the same one again.
         throw asRefusal(error);
       }
     },
-    // The machine does not answer while it installs and restarts.
     settle: "10m",
     every: "5s",
     undo: `lightsout power off ${machine} --hard`,
   });
-}
-
-/** Waits until the machine proves that it has its configuration: it answers with our cluster's certificate, and it is the right machine. */
-async function answersAsOurs(machine: string, step: Step, ports: Installing): Promise<void> {
-  const ours = async (signal: AbortSignal) => {
-    const talos = ports.talos.of(machine);
-    if ((await talos.presence(signal)).is !== "ours") return false;
-    mustBe(ports.inventory.machine(machine), await talos.system(signal));
-    return true;
-  };
-  if (await step.until("it answers as ours", ours, { every: "5s", within: installTimeout })) return;
-  throw new TerminalError(
-    `${machine} accepted its configuration, but did not respond as a member of the cluster within ${installTimeout}. Network boot is now disabled`,
-    {
-      hint: "Check its console: the configuration may not fit the machine, or its network may not work",
-    },
-  );
-}
-
-async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
-  const declared = (signal: AbortSignal) => asDeclared(machine, agreed, ports, signal);
-  if (await step.until("it runs from its disk as declared", declared, { every: "10s", within: installTimeout })) return;
-  const seen = await step.read("what it runs instead", (signal) => describeRunning(machine, ports, signal).catch(explain));
-  throw new TerminalError(`${machine} was not installed as declared within ${installTimeout}: ${seen}`, {
-    hint: `Check its console, and compare the declared and running configurations: lightsout config diff ${machine}`,
-  });
-}
-
-type Running = { readonly version: string; readonly schematic: string | null };
-
-/** What the machine runs, if it has booted from its declared disk with the version and the schematic that were to be installed. */
-async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, signal: AbortSignal): Promise<Running | undefined> {
-  const talos = ports.talos.of(machine);
-  const { disk, image, installer, schematic, version } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
-  const { stage } = await talos.status(signal);
-  if (stage !== "running" && stage !== "booting") return undefined;
-  const installed = (await talos.disks(signal)).find(({ system }) => system);
-  const there = disk && installed && isDisk(installed, disk);
-  const { tag } = await talos.version(signal);
-  const runs = (await talos.schematic(signal)) ?? null;
-  // The name of a site's own installer does not say what is in it.
-  const isOwn = !factoryInstallerIn(image ?? installer);
-  if (!there || tag !== version || (runs !== schematic && !isOwn)) return undefined;
-  // Read last: the system disk appears as soon as the installer has partitioned it, and the system in memory has the same version.
-  if (await talos.unfinishedInstall?.(signal)) return undefined;
-  return { version, schematic: runs };
-}
-
-async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
-  const talos = ports.talos.of(machine);
-  const install = await talos.unfinishedInstall?.(signal);
-  if (install) return `its installation is in the phase ${install.phase}${install.error ? `: ${install.error}` : ""}`;
-  const installed = (await talos.disks(signal)).find(({ system }) => system);
-  const schematic = (await talos.schematic(signal)) ?? "none";
-  return `${(await talos.version(signal)).tag}, schematic ${schematic.slice(0, 12)}, ${(await talos.status(signal)).stage}, ${installed ? `from ${installed.device}` : "not from a disk"}`;
 }

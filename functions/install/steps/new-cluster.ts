@@ -2,10 +2,27 @@ import { installRequested, type Step, servingRequested, TerminalError } from "#e
 import type { Ports } from "../../define.ts";
 import { type ChildRun, dispatch, untilEnded } from "../../fragments/dispatch.ts";
 import { agreement, type ClusterPlan } from "./cluster-plan.ts";
+import { rejoinText } from "./members.ts";
 
 /** The question that a person is asked before a cluster is created. */
-export const questionOf = ({ machines, network, kubeconfig }: ClusterPlan) =>
-  `Create a cluster from ${machines.map(({ machine }) => machine).join(", ")}? Their declared disks will be overwritten. etcd starts on ${machines[0]?.machine}. Pod network: ${network}. The kubeconfig will be stored in ${kubeconfig}`;
+export function questionOf({ kubeconfig, leftOut, machines, network }: ClusterPlan): string {
+  const names = (some: ClusterPlan["machines"]): string => some.map(({ machine }) => machine).join(", ");
+  const blank = machines.filter(({ found }) => found !== "installed");
+  const kept = machines.filter(({ found }) => found === "installed");
+  const sentences = [
+    blank.length > 0 && `${kept.length > 0 ? `The declared disks of ${names(blank)}` : "Their declared disks"} will be overwritten`,
+    kept.length > 0 && `Already installed, and kept: ${names(kept)}`,
+    leftOut && leftOutText(leftOut),
+    `etcd starts on ${machines[0]?.machine}`,
+    `Pod network: ${network}`,
+    `The kubeconfig will be stored in ${kubeconfig}`,
+    machines[1]?.role === "control-plane" && rejoinText,
+  ];
+  return `Create a cluster from ${names(machines)}? ${sentences.filter(Boolean).join(". ")}`;
+}
+
+/** Names the machines of the inventory that do not become part of the cluster. */
+export const leftOutText = (machines: readonly string[]): string => `Left out, because talos.version is not set: ${machines.join(", ")}`;
 
 /** The child run that installs the machine, as part of the approved plan. */
 export const installation = (machine: string, reason: string): ChildRun<{ machine: string; reason?: string | undefined }> => ({
@@ -24,7 +41,8 @@ export async function keepKubeconfig(machine: string, step: Step, ports: Pick<Po
 
 /** Waits for the API of a cluster whose etcd has just started on this machine. */
 export async function apiAnswers(machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<void> {
-  const within = "20m";
+  // Talos tries to download an image for 20 minutes.
+  const within = "25m";
   const answers = (signal: AbortSignal) => ports.cluster.version(signal);
   if (await step.until("the cluster's API answers", answers, { every: "5s", within, countsOutages: true, planned: "answers" })) return;
   throw new TerminalError(`etcd is running on ${machine}, but the Kubernetes API did not respond within ${within}`, {
@@ -35,13 +53,13 @@ export async function apiAnswers(machine: string, step: Step, ports: Pick<Ports,
 /** How many workers are installed at the same time: enough to make progress, few enough for one boot server and one registry. */
 const together = 8;
 
-/** Installs all workers, a few at a time. A failure does not stop the others, but fails this run in the end. */
+/** Installs all workers, a few at a time. A failure does not stop the others. Returns the failures. */
 export async function installWorkers(
   { machines }: ClusterPlan,
   reason: string,
   step: Step,
   ports: Pick<Ports, "childRuns">,
-): Promise<void> {
+): Promise<string[]> {
   const children = machines
     .filter(({ role, found }) => role === "worker" && found !== "installed")
     .map(({ machine }) => installation(machine, reason));
@@ -54,6 +72,11 @@ export async function installWorkers(
       if (status !== "ok") failed.push(`${child.data.machine} (${status}: ${why}; run ${run})`);
     }
   }
+  return failed;
+}
+
+/** @param failed the machines that are not in the cluster, each with the reason */
+export function requireInstalled(failed: readonly string[]): void {
   if (failed.length === 0) return;
   throw new TerminalError(`The cluster is running, but not every machine could be installed: ${failed.join("; ")}`, {
     hint: "Fix each of them, then: lightsout install <machine>",

@@ -5,6 +5,7 @@ import { etcdAnywhere } from "../../fragments/etcd.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
 import { controlPlanesOf } from "../../probes/etcd-picture.ts";
 import { identityOf } from "./disks.ts";
+import { rejoinText } from "./members.ts";
 
 type Restoring = Pick<Ports, "inventory" | "power" | "talos" | "snapshots" | "cluster" | "restrictions">;
 
@@ -39,7 +40,7 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
 /** The question that a person is asked before a restore. */
 export function questionOf({ bytes, machine, off, snapshot, taken }: RestorePlan): string {
   const keptOff = off.length === 0 ? "" : `. ${off.join(", ")} may have the old data and will be kept off until a rebuild`;
-  return `Restore etcd on ${machine} from ${snapshot} (${taken}, ${bytes} bytes)? All changes to the cluster since then will be lost${keptOff}`;
+  return `Restore etcd on ${machine} from ${snapshot} (${taken}, ${bytes} bytes)? All changes to the cluster since then will be lost${keptOff}. ${rejoinText}`;
 }
 
 /** Refuses unless etcd runs nowhere and the cluster's API does not answer. Returns the control planes that are off. */
@@ -54,7 +55,9 @@ export async function requireDeadCluster(ports: Restoring, signal: AbortSignal):
       hint: "Nothing was done. To clear the control planes first: docs/how-to/restore-etcd.md",
     });
   if (is === "cannot-tell")
-    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Power that machine off first" });
+    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, {
+      hint: "If that machine is rebooting, repeat the command when it is back. Otherwise power it off first",
+    });
   if (version !== undefined)
     throw new RefusedError(`The Kubernetes API responds (${version}), so etcd is still running`, { hint: "Nothing was done" });
   return off;

@@ -2,6 +2,7 @@ import { type Act, DeviceError, type Observation } from "#events";
 import type { Ports } from "../../define.ts";
 import { etcdAnywhere } from "../../fragments/etcd.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { isJoinTimeout } from "../../rules/talos-health.ts";
 
 type Starting = Pick<Ports, "inventory" | "power" | "talos">;
 
@@ -21,6 +22,8 @@ export function startEtcd(machine: string, recover: boolean, ports: Starting): A
     ports.talos
       .of(machine)
       .etcd.failure(signal)
+      // A bootstrap replaces the service that has given up joining.
+      .then((why) => (isJoinTimeout(why) ? undefined : why))
       .catch(() => undefined);
   // Talos refuses the request while it is not ready. Nothing has started then, so the act is tried again a moment later.
   let pause = 0;
@@ -52,7 +55,8 @@ export function startEtcd(machine: string, recover: boolean, ports: Starting): A
     },
     // Machines that are off and an API that is down answer only by their timeouts.
     timeout: "60s",
-    settle: "15m",
+    // Talos tries to download etcd for 20 minutes.
+    settle: "22m",
     every: "5s",
     patient: true,
     undo: `talosctl -n ${machine} reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL,ETCD # before Talos 1.14 without ETCD`,

@@ -1,7 +1,9 @@
 import { DeviceError, explain, RefusedError, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
-import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { etcdAnywhere, etcdOn } from "../../fragments/etcd.ts";
 import { savedSleepOf, scales } from "../../fragments/sleeper.ts";
+import { controlPlanesOf } from "../../probes/etcd-picture.ts";
+import { bootTimeout } from "../../probes/lost.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "talos">;
 
@@ -50,9 +52,29 @@ export async function requireUnused(
     return { is, joins: true };
   } catch (error) {
     const first = error instanceof DeviceError && ports.inventory.machine(machine).role === "control-plane";
-    if (first && (await etcdAnywhere(ports, signal)).is === "nowhere") return { is, joins: false };
-    throw error;
+    const etcd = first ? await etcdAnywhere(ports, signal) : undefined;
+    if (etcd?.is === "nowhere") return { is, joins: false };
+    if (etcd?.is !== "cannot-tell") throw error;
+    throw new RefusedError(`It is unknown whether a cluster exists: its API cannot be reached, and ${etcd.why}`, {
+      hint: "Nothing was done. Wait until that machine has booted, or power it off, and repeat the command",
+      cause: error,
+    });
   }
+}
+
+/** Without a cluster, each control plane must show that it runs no etcd. So this waits for one that boots, or that Talos reboots. */
+export async function untilOthersAnswer(machine: string, step: Step, ports: Looking & Pick<Ports, "cluster">): Promise<void> {
+  if (ports.inventory.machine(machine).role !== "control-plane" || ports.talos.absent) return;
+  const answers = async (signal: AbortSignal): Promise<boolean> => {
+    if (await ports.cluster.version(signal).catch(() => undefined)) return true;
+    const others = controlPlanesOf(ports).filter((name) => name !== machine);
+    const unknown = (await Promise.all(others.map((name) => etcdOn(name, ports, signal)))).find(({ is }) => is === "cannot-tell");
+    // Lists show the error as what the run waits for.
+    if (unknown) throw new Error(unknown.why);
+    return true;
+  };
+  const within = bootTimeout(machine, ports);
+  await step.until("the other control planes answer", answers, { every: "5s", timeout: "30s", within, planned: true });
 }
 
 /** Refuses a sleeping machine. It is off and has no Node, so it looks like a new one. */

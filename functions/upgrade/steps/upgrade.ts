@@ -1,4 +1,4 @@
-import { DeviceError, explain, isOlder, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
+import { DeviceError, explain, isOlder, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import type { Sleep } from "../../fleet/records.ts";
 import { nodeIfReachable } from "../../fragments/restarted.ts";
@@ -80,7 +80,7 @@ export async function requireFit(
   if (before && !again) {
     const at = new Date(before.at).toISOString();
     refuse(
-      `it did not come up with this version on ${at} and rolled back`,
+      `it did not come up with this version on ${at} and rolled back${before.cause === undefined ? "" : ` (${before.cause})`}`,
       `Find out why; then: lightsout upgrade ${machine} --to ${target.version} --confirm ${machine}`,
     );
   }
@@ -106,6 +106,8 @@ export type Outcome = {
   readonly movedTo?: string;
   /** Its reboot hung, and this run has cycled its power. */
   readonly wasCycled?: true;
+  /** What Talos reported in a boot that it rolled back. */
+  readonly cause?: string;
 };
 
 /** Waits until the machine runs in a new boot, and returns what it runs there. A reboot that hangs is ended on the way. */
@@ -129,7 +131,8 @@ export async function waitForOutcome(
   return cycle ? { ...outcome, wasCycled: true } : outcome;
 }
 
-function outcomeOf(came: Running & Pick<Outcome, "movedTo">, { from: before, restart }: Started, target: Target): Outcome {
+/** The outcome for a machine that is ready in a new boot. */
+export function outcomeOf(came: Running & Pick<Outcome, "movedTo">, { from: before, restart }: Started, target: Target): Outcome {
   const { version, schematic, bootId, movedTo } = came;
   const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
   // A site's own installer may be made from a Factory's, and then has its schematic.
@@ -139,7 +142,13 @@ function outcomeOf(came: Running & Pick<Outcome, "movedTo">, { from: before, res
   return { is: restart === "early" ? "interrupted" : "rolled-back", seen, bootId };
 }
 
-async function settledIn(machine: string, before: Running, ports: Upgrading, signal: AbortSignal) {
+/** What the machine runs, once it is ready in a new boot that Talos has confirmed. */
+export async function settledIn(
+  machine: string,
+  before: Running,
+  ports: Pick<Ports, "inventory" | "cluster" | "talos">,
+  signal: AbortSignal,
+): Promise<(Running & Pick<Outcome, "movedTo">) | undefined> {
   const now = await runningAnywhere(machine, ports, signal);
   return now.bootId !== before.bootId && now.stage === "running" && now.ready && !now.pending ? now : undefined;
 }
@@ -169,19 +178,19 @@ async function whyNot(machine: string, before: Running, ports: Upgrading, signal
   }
 }
 
-/** Throws unless the machine was upgraded. A rollback is also reported as an event; the machine then serves again with its old version. */
-export async function requireUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): Promise<void> {
-  const { is, seen, bootId } = outcome;
+/** Throws unless the machine was upgraded. */
+export function requireUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): void {
+  const { bootId, cause, is, seen } = outcome;
   if (is === "upgraded") return;
   if (is === "interrupted")
     throw new TerminalError(`${machine} restarted during the installation, and still runs ${seen}`, { hint: "Request the upgrade again" });
   if (is === "rolled-back") {
-    await step.emit("tell that it went back", upgradeRolledBack, { machine, running: seen, wanted: target.version, bootId: bootId ?? "" });
+    const said = cause === undefined ? "" : `The failed boot reported: ${cause}. `;
     step.endsAs("rolled-back");
     throw new TerminalError(
-      `${machine} rolled back: ${target.version} did not come up, so it runs ${seen} again. Lightsout does not try that version again by itself`,
+      `${machine} rolled back: ${target.version} did not come up, so it runs ${seen} again. ${said}Lightsout does not try that version again by itself`,
       {
-        hint: `Look for the cause in \`talosctl -n ${machine} dmesg\` and in the release notes of ${target.version}`,
+        hint: `Read the release notes of ${target.version}. From Talos 1.12 on, the failed boot's log is in \`talosctl -n ${machine} read /var/log/kernel.log\``,
       },
     );
   }
@@ -192,10 +201,13 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
     "never-restarted": `${target.version} is installed and starts at the next boot. If the reboot is stuck: ${cycle}`,
     moved: `Restore its old address, or set the new one in lightsout.yaml. Then: lightsout release ${machine}`,
-    lost: `To power-cycle it: ${cycle}. If it still does not start, check its console`,
+    lost:
+      bootId === null
+        ? `Check its console. If Talos is booting, it rolls back by itself after 70 minutes. If it hangs, power-cycle it: ${cycle}`
+        : `Find the cause with \`lightsout why ${machine}\`. To return to the old version: talosctl -n ${machine} rollback`,
   } as const;
   throw new TerminalError(`${machine} was not upgraded (${is}): ${seen}. It stays cordoned`, {
-    hint: outcome.wasCycled && isDown ? cycledInVain : hints[is],
+    hint: outcome.wasCycled && isDown && (is !== "lost" || bootId === null) ? cycledInVain : hints[is],
   });
 }
 

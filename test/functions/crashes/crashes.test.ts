@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { crashLine } from "#adapters/cli/commands/crash-text.ts";
 import { DeviceError } from "#events";
 import { maxCrashes, readCrashes, removeExpiredCrashes, saveFindings } from "#functions/crashes/records.ts";
 import { createConsoles } from "#functions/operator/console.ts";
@@ -61,6 +62,12 @@ test("a panic on the console outlasts a noisy boot, is bounded and plain, and ex
   expect(JSON.stringify(await rig.runtime.attention.all())).not.toContain("machine check");
   const second = await crash();
   expect([second.outage, second.line]).toEqual([2, undefined]);
+});
+
+test("a crash without a cause says how long before the outage the kernel log ends", async () => {
+  const { crash, log } = await start();
+  log("eth0: link is up", 2 * minutes);
+  expect(crashLine(await crash())).toMatch(/no cause found in the logs. The kernel log ends \d ?m.* before the outage/);
 });
 
 test("the previous boot's kernel log is read, also by an instance that started during the outage", async () => {

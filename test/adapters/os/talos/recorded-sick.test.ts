@@ -4,6 +4,7 @@ import { stringify } from "yaml";
 import { DataSchema } from "#adapters/os/talos/gen/common_pb.ts";
 import { ListResponseSchema } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { ServiceListResponseSchema } from "#adapters/os/talos/gen/machine_pb.ts";
+import { isJoinTimeout } from "#functions/rules/talos-health.ts";
 import { callOf, callsNamed, callsOf, replay } from "./recordings.ts";
 import { verdict } from "./rig.ts";
 
@@ -39,6 +40,21 @@ test("an extension that crashed long ago has recovered, although no event says s
   });
   const { machine } = await replay([answer("machine.MachineService/ServiceList", {}, [response])]);
   expect(await machine.services()).toEqual([{ name: "ext-a", state: "Running", message: "Started task ext-a" }]);
+});
+
+test.each([
+  ["a control plane that still waits", false],
+  ["a control plane that has given up", true],
+])("%s runs no etcd", async (name, hasGivenUp) => {
+  const { etcd } = (await replay(callsNamed("etcd-join-timeout-1.13", name))).machine;
+  expect([await etcd.running(), isJoinTimeout(await etcd.failure())]).toEqual([false, hasGivenUp]);
+});
+
+test("a version whose runtime never starts stays booting and unconfirmed, and names the error", async () => {
+  const { machine } = await replay(callsOf("failed-upgrade-1.13"));
+  expect([(await machine.status()).stage, await machine.upgradePending()]).toEqual(["booting", true]);
+  const failing = (await machine.services()).filter(({ healthy }) => healthy === false);
+  expect(failing).toMatchObject([{ name: "cri", message: expect.stringContaining("failed to load TOML") }]);
 });
 
 test("a paused boot has the error of its task", async () => {

@@ -27,7 +27,7 @@ export interface Recorded {
 /**
  * What Talos 1.12.11 and 1.13.9 answered in containers; `zless` shows the file. A container has no hardware, so `resources` are invented
  * values as Talos's own code encodes them. All secrets in it were made for the recording. The recordings upgrade, sick,
- * config-effects and metal are from Talos 1.13.9 in QEMU.
+ * config-effects, metal, etcd-join-timeout and failed-upgrade are from Talos 1.13.9 in QEMU.
  */
 const recordings: {
   calls: Record<string, Recorded[]>;

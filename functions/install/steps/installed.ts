@@ -1,0 +1,101 @@
+import { type Duration, explain, factoryInstallerIn, milliseconds, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { isSilence } from "../../fragments/talos.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { isDisk } from "../../rules/disks.ts";
+import { type DiskPlan, mustBe, targetOf } from "./disks.ts";
+
+// The waits from a machine's first configuration to its installed system. Lists show the errors of their probes as what a run waits for.
+
+type Installing = Pick<Ports, "inventory" | "talos" | "configs">;
+
+/** Talos tries to download its installer for 20 minutes, and then runs it. */
+const installerMs = 25 * 60_000;
+
+const installTimeout = (machine: string, ports: Installing): Duration =>
+  `${Math.ceil((installerMs + milliseconds(bootTimeout(machine, ports))) / 60_000)}m`;
+
+/** The registry of the machine's installer. */
+const registryOf = (machine: string, agreed: DiskPlan, { configs }: Installing): string =>
+  (agreed.image ?? configs.declared(machine).installer).split("/")[0] ?? "";
+
+const consoleHint = (registry: string): string =>
+  `Check its console, and that it reaches ${registry}: Talos gives up downloading its installer after 20 minutes`;
+
+/** Waits until the machine proves that it has its configuration: it answers with our cluster's certificate, and it is the right machine. */
+export async function answersAsOurs(machine: string, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
+  const within = installTimeout(machine, ports);
+  const registry = registryOf(machine, agreed, ports);
+  const ours = async (signal: AbortSignal) => {
+    const talos = ports.talos.of(machine);
+    const { is, seen } = await talos.presence(signal);
+    if (is === "silent")
+      throw new Error(
+        `${machine} has accepted its configuration, and does not answer yet. It installs Talos from ${registry}, and reboots`,
+      );
+    if (is !== "ours") throw new Error(`${machine} presents ${seen}`);
+    mustBe(ports.inventory.machine(machine), await talos.system(signal));
+    return true;
+  };
+  if (await step.until("it answers as ours", ours, { every: "5s", within })) return;
+  throw new TerminalError(
+    `${machine} accepted its configuration, but did not respond as a member of the cluster within ${within}. Network boot is now disabled`,
+    { hint: `${consoleHint(registry)}. The configuration may also not fit the machine or its network` },
+  );
+}
+
+/** Waits until the machine has booted from its declared disk, with the system that was to be installed. */
+export async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
+  const within = installTimeout(machine, ports);
+  const registry = registryOf(machine, agreed, ports);
+  const declared = async (signal: AbortSignal) => {
+    try {
+      const running = await asDeclared(machine, agreed, ports, signal);
+      if (running || !(await isInstalling(machine, ports, signal))) return running;
+    } catch (error) {
+      throw isSilence(error) ? new Error(`${machine} does not answer, as is normal while it reboots into the installed system`) : error;
+    }
+    throw new Error(`Talos on ${machine} is downloading and running its installer from ${registry}`);
+  };
+  if (await step.until("it runs from its disk as declared", declared, { every: "10s", within })) return;
+  const instead = (signal: AbortSignal) =>
+    describeRunning(machine, ports, signal).catch((error: unknown) => (isSilence(error) ? "it does not answer" : explain(error)));
+  const seen = await step.read("what it runs instead", instead);
+  throw new TerminalError(`${machine} was not installed as declared within ${within}: ${seen}`, {
+    hint: `${consoleHint(registry)}. If it runs, compare the declared and running configurations: lightsout config diff ${machine}`,
+  });
+}
+
+async function isInstalling(machine: string, ports: Installing, signal: AbortSignal): Promise<boolean> {
+  const talos = ports.talos.of(machine);
+  return (await talos.status(signal)).stage === "installing" || (await talos.unfinishedInstall?.(signal))?.phase === "installing";
+}
+
+type Running = { readonly version: string; readonly schematic: string | null };
+
+/** What the machine runs, if it has booted from its declared disk with the version and the schematic that were to be installed. */
+async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, signal: AbortSignal): Promise<Running | undefined> {
+  const talos = ports.talos.of(machine);
+  const { disk, image, installer, schematic, version } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
+  const { stage } = await talos.status(signal);
+  if (stage !== "running" && stage !== "booting") return undefined;
+  const installed = (await talos.disks(signal)).find(({ system }) => system);
+  const there = disk && installed && isDisk(installed, disk);
+  const { tag } = await talos.version(signal);
+  const runs = (await talos.schematic(signal)) ?? null;
+  // The name of a site's own installer does not say what is in it.
+  const isOwn = !factoryInstallerIn(image ?? installer);
+  if (!there || tag !== version || (runs !== schematic && !isOwn)) return undefined;
+  // Read last: the system disk appears as soon as the installer has partitioned it, and the system in memory has the same version.
+  if (await talos.unfinishedInstall?.(signal)) return undefined;
+  return { version, schematic: runs };
+}
+
+async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
+  const talos = ports.talos.of(machine);
+  const install = await talos.unfinishedInstall?.(signal);
+  if (install) return `its installation is in the phase ${install.phase}${install.error ? `: ${install.error}` : ""}`;
+  const installed = (await talos.disks(signal)).find(({ system }) => system);
+  const schematic = (await talos.schematic(signal)) ?? "none";
+  return `${(await talos.version(signal)).tag}, schematic ${schematic.slice(0, 12)}, ${(await talos.status(signal)).stage}, ${installed ? `from ${installed.device}` : "not from a disk"}`;
+}

@@ -1,0 +1,76 @@
+import { machineRebootRequested, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { endsOf } from "../../fragments/dispatch.ts";
+import { healthyMember } from "../../fragments/joined.ts";
+import { answerOrReason } from "../../probes/lost.ts";
+import { isJoinTimeout } from "../../rules/talos-health.ts";
+
+type Joining = Pick<Ports, "talos" | "power" | "cluster" | "childRuns">;
+
+/** What a question says about the reboots of `joinControlPlanes`. */
+export const rejoinText = "A control plane that has stopped trying to join etcd is rebooted once";
+
+/** Talos tries to download etcd for 20 minutes. */
+const joinTimeout = "25m";
+/** Talos reboots by itself 40 minutes after it has given up, so this also covers a reboot that a guard holds back. */
+const rejoinTimeout = "60m";
+
+type Joined = { readonly member: string } | { readonly absent: string };
+
+/**
+ * Waits until each of these control planes that runs is a healthy member of the etcd that has started on `first`. Talos tries to join for
+ * only 30 minutes of a boot, so a machine that has given up is rebooted. A failure does not stop the others, but is thrown in the end.
+ * Returns those that do not run, each with its state.
+ */
+export async function joinControlPlanes(first: string, machines: readonly string[], step: Step, ports: Joining): Promise<string[]> {
+  const absent: string[] = [];
+  const failed: string[] = [];
+  for (const machine of machines) {
+    const joined = await join(machine, step, ports);
+    if (!joined) failed.push(machine);
+    else if ("absent" in joined) absent.push(`${machine} (${joined.absent})`);
+  }
+  if (failed.length === 0) return absent;
+  const each = failed.map((machine) => `${machine} has not become a healthy member of etcd`);
+  throw new TerminalError(`etcd is running on ${first}, but ${each.join(", and ")}`, {
+    hint: `Do not repeat this command. Check \`lightsout why ${failed[0]}\` and \`talosctl -n ${failed[0]} service etcd\``,
+  });
+}
+
+async function join(machine: string, step: Step, ports: Joining): Promise<Joined | undefined> {
+  const name = `etcd on ${machine} is a healthy member`;
+  const hasGivenUp = async (signal: AbortSignal) => isJoinTimeout(await ports.talos.of(machine).etcd.failure(signal));
+  const look = async (signal: AbortSignal): Promise<Joined | "gave-up" | undefined> => {
+    const absent = await whyAbsent(machine, ports, signal);
+    if (absent !== undefined) return { absent };
+    return (await hasGivenUp(signal)) ? "gave-up" : await healthyMember(machine, ports, signal);
+  };
+  const options = { every: "10s", timeout: "30s", planned: { member: "planned" } } as const;
+  const found = await step.until<Joined | "gave-up">(name, look, { ...options, within: joinTimeout });
+  if (found !== "gave-up") return found;
+
+  // A restored Node has an old boot id, and its change would count as the reboot.
+  const reports = async (signal: AbortSignal) =>
+    (await ports.cluster.node(machine, signal))?.bootID === (await ports.talos.of(machine).bootId(signal));
+  const canReboot = await step.until(`the Node of ${machine} shows its boot`, reports, { every: "5s", within: "5m" });
+  const reboot = { name: `reboot ${machine} to join etcd`, event: machineRebootRequested };
+  const isDue =
+    canReboot && (await step.read(`check that ${machine} still needs a reboot`, (signal) => hasGivenUp(signal).catch(() => false)));
+  if (isDue) await step.emit(reboot.name, reboot.event, { machine, reason: "its etcd has stopped trying to join the cluster" });
+  const rejoined = async (signal: AbortSignal) => {
+    // Lists show the error as what the run waits for.
+    if (await hasGivenUp(signal)) throw new Error(`${machine} joins etcd only after a reboot. Talos reboots it 70 minutes after its boot`);
+    return await healthyMember(machine, ports, signal);
+  };
+  const member = await step.until<Joined>(`${name}, after its reboot`, rejoined, { ...options, within: rejoinTimeout });
+  if (member && isDue) await endsOf(`${reboot.name}: its end`, [reboot], "10m", step, ports);
+  return member;
+}
+
+/** Why a control plane cannot join; `undefined` if it runs, or may be booting. */
+async function whyAbsent(machine: string, ports: Joining, signal: AbortSignal): Promise<string | undefined> {
+  const { is } = await ports.talos.of(machine).presence(signal);
+  if (is !== "silent") return is === "maintenance" ? "in maintenance mode" : undefined;
+  const power = await answerOrReason(() => ports.power.of(machine).state(signal));
+  return typeof power !== "string" && power.state === "off" ? "off" : undefined;
+}

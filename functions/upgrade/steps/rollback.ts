@@ -1,0 +1,68 @@
+import { milliseconds, present, type Step, upgradeRolledBack, withTimeout } from "#events";
+import type { Ports } from "../../define.ts";
+import { isSilence, runningNow } from "../../fragments/talos.ts";
+import { readBootFailure } from "../../probes/boot-failure.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { readTalosHealth } from "../../probes/talos-health.ts";
+import { talosFault } from "../../rules/talos-health.ts";
+import { type Outcome, outcomeOf, type Started, settledIn, type Target } from "./upgrade.ts";
+
+type Reading = Pick<Ports, "inventory" | "cluster" | "talos" | "history">;
+
+/** Talos waits this long for its services, and then rolls an unconfirmed upgrade back (its `BootTimeout`). */
+const talosWaitsMs = 70 * 60_000;
+/** That wait begins some time after the kernel's start, and the old system must become ready. */
+const marginMs = 10 * 60_000;
+/** Less than the time limit of a step. */
+const readMs = 20_000;
+
+type FailingBoot = { readonly why: string; readonly rollsBackAt: string; readonly leftMs: number };
+
+/**
+ * For a machine that is not back in time. If the new system answers and has not finished its boot, this waits until Talos rolls it back,
+ * because a restart would only begin Talos's wait again.
+ */
+export async function waitForRollback(
+  machine: string,
+  lost: Outcome,
+  { from, target }: Pick<Started, "from"> & { readonly target: Target },
+  step: Step,
+  ports: Reading,
+): Promise<Outcome> {
+  if (lost.bootId === null) return lost;
+  const read = (signal: AbortSignal) => readFailingBoot(machine, ports, withTimeout(signal, readMs)).catch(() => null);
+  const boot = await step.read("check whether Talos will roll back", read);
+  if (!boot) return lost;
+  const waiting = `${target.version} has not come up on ${machine}: ${boot.why}. Talos rolls back by itself at about ${boot.rollsBackAt}. To roll back now: talosctl -n ${machine} rollback`;
+  const look = async (signal: AbortSignal) => {
+    const now = await settledIn(machine, from, ports, signal).catch((error: unknown) =>
+      isSilence(error) ? undefined : Promise.reject(error),
+    );
+    // Lists show the error as what the run waits for.
+    if (!now) throw new Error(waiting);
+    return now;
+  };
+  const within = `${boot.leftMs + marginMs + milliseconds(bootTimeout(machine, ports))}ms` as const;
+  const found = await step.until("Talos rolls back", look, { every: "15s", within });
+  if (!found) return { ...lost, seen: `${lost.seen}: ${boot.why}` };
+  return { ...outcomeOf(found, { from, restart: "ours" }, target), ...present({ wasCycled: lost.wasCycled }), cause: boot.why };
+}
+
+async function readFailingBoot(machine: string, ports: Reading, signal: AbortSignal): Promise<FailingBoot | null> {
+  const { pending, stage } = await runningNow(machine, ports, signal);
+  if (!pending || stage !== "booting") return null;
+  const talos = ports.talos.of(machine);
+  const why = talosFault(await readTalosHealth(talos, ports.inventory.machine(machine).role, signal)) ?? "Talos is still booting";
+  const leftMs = Math.max(0, Math.round(talosWaitsMs - ((await talos.uptimeMs?.(signal)) ?? 0)));
+  return { why, leftMs, rollsBackAt: `${new Date(ports.history.now() + leftMs).toISOString().slice(11, 16)} UTC` };
+}
+
+/** Publishes a rollback, which blocks the version. Returns the outcome with the line of the failed boot. */
+export async function reportRollback(machine: string, outcome: Outcome, target: Target, step: Step, ports: Reading): Promise<Outcome> {
+  const read = async (signal: AbortSignal) =>
+    (await readBootFailure(machine, ports, withTimeout(signal, readMs)).catch(() => null)) ?? null;
+  const cause = present({ cause: (await step.read("read why its boot has failed", read)) ?? outcome.cause });
+  const data = { machine, running: outcome.seen, wanted: target.version, bootId: outcome.bootId ?? "", ...cause };
+  await step.emit("tell that it went back", upgradeRolledBack, data);
+  return { ...outcome, ...cause };
+}
