@@ -14,7 +14,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "power-on",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: powerOnRequested,
     uses: [

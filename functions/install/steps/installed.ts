@@ -58,11 +58,17 @@ export async function runsAsDeclared(machine: string, agreed: DiskPlan, step: St
     throw new Error(`Talos on ${machine} is downloading and running its installer from ${registry}`);
   };
   if (await step.until("it runs from its disk as declared", declared, { every: "10s", within })) return;
-  const instead = (signal: AbortSignal) =>
-    describeRunning(machine, ports, signal).catch((error: unknown) => (isSilence(error) ? "it does not answer" : explain(error)));
-  const seen = await step.read("what it runs instead", instead);
+  const instead = async (signal: AbortSignal) => {
+    try {
+      return { seen: await describeRunning(machine, ports, signal), isStarted: !(await isInstalling(machine, ports, signal)) };
+    } catch (error) {
+      return { seen: isSilence(error) ? "it does not answer" : explain(error), isStarted: false };
+    }
+  };
+  const { isStarted, seen } = await step.read("what it runs instead", instead);
+  const compare = `Check its console, and compare the declared and running configurations: lightsout config diff ${machine}`;
   throw new TerminalError(`${machine} was not installed as declared within ${within}: ${seen}`, {
-    hint: `${consoleHint(registry)}. If it runs, compare the declared and running configurations: lightsout config diff ${machine}`,
+    hint: isStarted ? compare : consoleHint(registry),
   });
 }
 

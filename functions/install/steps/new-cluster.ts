@@ -16,7 +16,7 @@ export function questionOf({ kubeconfig, leftOut, machines, network }: ClusterPl
     `etcd starts on ${machines[0]?.machine}`,
     `Pod network: ${network}`,
     `The kubeconfig will be stored in ${kubeconfig}`,
-    machines[1]?.role === "control-plane" && rejoinText,
+    kept.some(({ role }) => role === "control-plane") && rejoinText,
   ];
   return `Create a cluster from ${names(machines)}? ${sentences.filter(Boolean).join(". ")}`;
 }

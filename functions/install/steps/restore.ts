@@ -34,13 +34,13 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
     throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a running control plane: docs/how-to/restore-etcd.md" });
   const { bytes, sha256, where, at } = found;
   const identity = identityOf(ports.inventory.machine(machine));
-  return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off };
+  return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off, afterwards: rejoinText };
 }
 
 /** The question that a person is asked before a restore. */
 export function questionOf({ bytes, machine, off, snapshot, taken }: RestorePlan): string {
   const keptOff = off.length === 0 ? "" : `. ${off.join(", ")} may have the old data and will be kept off until a rebuild`;
-  return `Restore etcd on ${machine} from ${snapshot} (${taken}, ${bytes} bytes)? All changes to the cluster since then will be lost${keptOff}. ${rejoinText}`;
+  return `Restore etcd on ${machine} from ${snapshot} (${taken}, ${bytes} bytes)? All changes to the cluster since then will be lost${keptOff}`;
 }
 
 /** Refuses unless etcd runs nowhere and the cluster's API does not answer. Returns the control planes that are off. */
@@ -56,7 +56,7 @@ export async function requireDeadCluster(ports: Restoring, signal: AbortSignal):
     });
   if (is === "cannot-tell")
     throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, {
-      hint: "If that machine is rebooting, repeat the command when it is back. Otherwise power it off first",
+      hint: "Power that machine off first. If it is only rebooting, repeat the command when it is back",
     });
   if (version !== undefined)
     throw new RefusedError(`The Kubernetes API responds (${version}), so etcd is still running`, { hint: "Nothing was done" });

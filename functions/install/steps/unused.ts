@@ -1,4 +1,4 @@
-import { DeviceError, explain, RefusedError, type Step, UnsupportedError } from "#events";
+import { DeviceError, explain, LightsoutError, messageOf, RefusedError, type Step, TerminalError, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { etcdAnywhere, etcdOn } from "../../fragments/etcd.ts";
 import { savedSleepOf, scales } from "../../fragments/sleeper.ts";
@@ -55,7 +55,10 @@ export async function requireUnused(
     const etcd = first ? await etcdAnywhere(ports, signal) : undefined;
     if (etcd?.is === "nowhere") return { is, joins: false };
     if (etcd?.is !== "cannot-tell") throw error;
-    throw new RefusedError(`It is unknown whether a cluster exists: its API cannot be reached, and ${etcd.why}`, {
+    // The kubeconfig is missing until the cluster is created, which is no fault here.
+    const isUnconfigured = error instanceof Error && error.cause instanceof LightsoutError && error.cause.code === "LO_CONFIG";
+    const api = isUnconfigured ? "" : `, and the Kubernetes API cannot be reached (${messageOf(error)})`;
+    throw new TerminalError(`It is unknown whether a cluster exists: ${etcd.why}${api}`, {
       hint: "Nothing was done. Wait until that machine has booted, or power it off, and repeat the command",
       cause: error,
     });

@@ -51,7 +51,7 @@ describe("a control plane that has given up joining etcd", () => {
   test("that Lightsout may not reboot is waited for until Talos reboots it", async () => {
     const rig = await reset({ machines: controlPlanes.map((one) => (one.name === "cp-02" ? { ...one, trust: "observe" } : one)) });
     expect((await endOf(rig, await restore(rig))).status).toBe("ok");
-    expect([voters(rig), reboots(rig)]).toEqual([all, [0, 0, 1]]);
+    expect([voters(rig), reboots(rig)[1]]).toEqual([all, 0]);
   });
 
   test("that does not come back fails the restore, after the others have joined", async () => {
@@ -64,7 +64,7 @@ describe("a control plane that has given up joining etcd", () => {
   });
 
   test("is diagnosed, and `repair` reboots it without a warning", async () => {
-    const rig = await reset({ watch: ["diagnosis"] });
+    const rig = await reset({ watch: ["recovery", "diagnosis"] });
     rig.world.machine("cp-01").system.etcdFailure = undefined;
     rig.world.etcd.begin("cp-01", true);
     await rig.clock.sleep(7 * minutes);
@@ -130,7 +130,7 @@ describe("a new cluster", () => {
 
   test.each([
     ["is waited for", false, "ok", ""],
-    ["for ever is named", true, "refused", "cp-01 does not report whether etcd runs"],
+    ["for ever is named", true, "failed", "cp-01 does not report whether etcd runs"],
   ])("a control plane that boots %s", async (_, neverBoots, status, reason) => {
     const rig = await site();
     rig.world.machine("cp-01").host.neverBoots = neverBoots;

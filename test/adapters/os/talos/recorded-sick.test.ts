@@ -46,7 +46,8 @@ test.each([
   ["a control plane that still waits", false],
   ["a control plane that has given up", true],
 ])("%s runs no etcd", async (name, hasGivenUp) => {
-  const { etcd } = (await replay(callsNamed("etcd-join-timeout-1.13", name))).machine;
+  const noResource = callsOf("control-plane-before-bootstrap-1.13").filter(({ request }) => request.id === "etcd");
+  const { etcd } = (await replay([...callsNamed("etcd-join-timeout-1.13", name), ...noResource])).machine;
   expect([await etcd.running(), isJoinTimeout(await etcd.failure())]).toEqual([false, hasGivenUp]);
 });
 
