@@ -124,7 +124,11 @@ const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
     act("Install Talos on the workers"),
     look("Wait until each is Ready"),
   ],
-  "etcd-restore": [act("Start etcd from the snapshot"), look("Wait for the Kubernetes API")],
+  "etcd-restore": [
+    act("Start etcd from the snapshot"),
+    look("Wait for the Kubernetes API"),
+    act("Reboot each control plane that has stopped trying to join etcd, if needed"),
+  ],
 };
 
 /** Each image, the settings and the drill repeat some of these, so all stay listed. */
