@@ -8,6 +8,7 @@ import coldStart from "#functions/cold-start.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
+import controlPlaneLost from "#functions/control-plane-lost.ts";
 import csrApprover from "#functions/csr-approver.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
@@ -31,6 +32,7 @@ import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import quorumLost from "#functions/quorum-lost.ts";
 import rebootRequest from "#functions/reboot-request.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
@@ -45,6 +47,7 @@ import { type FunctionWithTraits, inheritedTraits } from "#functions/rules/trait
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
+import untaint from "#functions/untaint.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
@@ -53,8 +56,11 @@ import { createFunctionLoader, functionFiles } from "./function-files.ts";
 export const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   lateReturn,
+  untaint,
   recover,
   recoverEach,
+  quorumLost,
+  controlPlaneLost,
   repair,
   repairNow,
   gpuRepair,

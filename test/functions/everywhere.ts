@@ -32,6 +32,9 @@ export interface Story {
   readonly where?: string;
   readonly data: unknown;
   readonly facts?: Partial<FakeMachineOptions>;
+  /** The API needs etcd's quorum. */
+  readonly etcd?: true;
+  readonly stored?: (store: EventStore, now: number) => Promise<void>;
   readonly prepare?: (world: FakeWorld) => void;
   /** What each worker knows about the machine. */
   readonly evidence?: (scene: Scene) => Evidence;
@@ -39,6 +42,8 @@ export interface Story {
   readonly meanwhile?: typeof agreeing;
   /** The power in the end, when all went well. */
   readonly ends: "on" | "off";
+  /** It stays off with the out-of-service taint. */
+  readonly isFenced?: true;
   /** At how many repetitions of the same read the worker is crashed. Default 5. */
   readonly looks?: number;
   /** What may be sent at most. */
@@ -69,7 +74,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, evidence, facts, prepare, meanwhile, looks }: Story,
+  { spec, data, etcd, stored, evidence, facts, prepare, meanwhile, looks }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
@@ -79,10 +84,11 @@ async function everywhere(
       async store(clock) {
         const store = createMemoryStore({ clock });
         await createIncidents(store).open(machine, "seen to go", clock.now());
+        await stored?.(store, clock.now());
         return store;
       },
       world(clock, store) {
-        const world = createFakeWorld(clock, { machines: ["gpu-01", { ...facts, name: machine }, "gpu-03"], patience: "60s" });
+        const world = createFakeWorld(clock, { machines: ["gpu-01", { ...facts, name: machine }, "gpu-03"], patience: "60s", etcd });
         const box = world.machine(machine);
         Object.assign(box.bmc, faults);
         box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];
@@ -150,9 +156,10 @@ async function check(story: Story, { world: { world, store }, status, reason, hi
     if (status !== "parked" && marked) expect(ledger.quarantine?.reason, where).toBeTruthy();
     return;
   }
-  const keeps = story.ends === "off" ? ["cordon"] : [];
+  const keeps = story.ends === "off" ? ["cordon", ...(story.isFenced ? ["out-of-service-taint"] : [])] : [];
   expect(box.asked() ?? box.power(), where).toBe(story.ends);
-  expect(box.node.taintedAt, where).toBeUndefined();
+  expect(box.node.taintedAt !== undefined, where).toBe(story.isFenced === true);
+  if (story.isFenced) expect([box.pods, box.volumes], where).toEqual([[], []]);
   expect([box.gpus.failed(), box.node.labels], where).toEqual([0, {}]);
   expect(ledger.quarantine ?? ledger.unsettled, where).toBeUndefined();
   expect(ledger.left?.obligations.map((open) => open.kind) ?? [], where).toEqual(keeps);

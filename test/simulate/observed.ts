@@ -1,6 +1,6 @@
-import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName } from "#events";
+import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName, runOfSource } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
-import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
+import { createExceptionCounter, type ExceptionCounter, type ExceptionName } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
 import { ownFunctions } from "./own-functions.ts";
@@ -25,7 +25,7 @@ export interface Down {
   readonly machine: string;
   /** When it went down. */
   readonly since: number;
-  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold, a person's order or a silent BMC. */
+  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold or a person's order. */
   readonly excusedAt: number;
   /** When Lightsout was last unable to detect losses, because the cluster's API was unreachable or no process ran. */
   readonly unseenAt: number;
@@ -50,8 +50,6 @@ export interface SeenRun {
   readonly hard: boolean;
   /** When a person last approved or resumed it; 0 if nobody has. */
   agreed: number;
-  /** When a person last resumed it. */
-  resumed?: number;
   /** When its first intent was journaled; `undefined` if it has none yet. */
   acted: number | undefined;
   /** Acts that were done, or may have been. */
@@ -145,7 +143,7 @@ function without(order: Wanted | undefined, run: string): Wanted | undefined {
 const bootOf = (world: FakeWorld, machine: string) => Number(world.machine(machine).kernel().split("-boot-").at(-1));
 
 /** @param world returns the world, which is created after this observer because it reports to it */
-export function createObserved(now: () => number, world: () => FakeWorld, ups?: FakeUps): Observed {
+export function createObserved(now: () => number, world: () => FakeWorld, ups?: FakeUps, disabled?: ExceptionName): Observed {
   const sent: Sent[] = [];
   const runs = new Map<string, SeenRun>();
   const lastFaultAt = new Map<string, number>();
@@ -159,16 +157,15 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   const questions = new Map<string, string>();
   /** The time of each accepted order and the machine's boot number at that time, by the id of the order's run. */
   const asked = new Map<string, { readonly at: number; readonly boot: number }>();
-  const agree = (run: string, resumes = false) => {
+  const agree = (run: string) => {
     const one = runs.get(run);
     if (one) one.agreed = now();
-    if (one && resumes) one.resumed = now();
   };
   const end = (run: string) => {
     const one = runs.get(run);
     if (!one || one.ended) return;
     one.cancelled ??= now();
-    if (!["node-lost", "recover"].includes(one.function)) return;
+    if (!["node-lost", "recover", "control-plane-lost"].includes(one.function)) return;
     const wasBack = bootOf(world(), one.machine) !== one.boot && !sent.some(({ run: by }) => by === run);
     endedBy.set(one.machine, { at: now(), wasBack });
   };
@@ -189,7 +186,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "node-retired": ({ machine = "" }) => void retired.set(machine, now()),
     "off-attested": ({ machine = "" }) => void observed.attested.add(machine),
     "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run)),
-    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run, true)),
+    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run)),
     "run-cancel-requested": ({ run = "" }) => end(run),
   };
   const orders: Readonly<Record<string, "on" | "off" | undefined>> = {
@@ -206,7 +203,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   };
 
   const observed: Observed = {
-    ...createExceptionCounter(),
+    ...createExceptionCounter(disabled),
     now,
     mistakenAt: new Map(),
     liedAt: new Map(),
@@ -243,6 +240,9 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         const { hard = false, ...data } = fact.event.data as { hard?: boolean; planned?: true; reason?: string; for?: Duration };
         const machine = world().ports.inventory.has(key) ? key : "";
         const { at, boot } = asked.get(run) ?? { at: now(), boot: machine === "" ? 0 : bootOf(world(), machine) };
+        // One approval covers the power cycles of all control planes.
+        const parent = runs.get(runOfSource(world().ports.inventory.site, fact.event.source) ?? "");
+        const { agreed = 0, yes = [] } = parent?.function === "quorum-lost" ? parent : {};
         runs.set(run, {
           function: name,
           machine,
@@ -251,7 +251,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           boot,
           isOrdered: orderedBy(fact.event) !== undefined || fact.event.lsapproved !== undefined,
           hard,
-          agreed: 0,
+          agreed,
           acted: undefined,
           acts: new Set(),
           cancelled: undefined,
@@ -260,7 +260,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           ok: false,
           planned: data.planned && data.reason,
           requestsUntil: name === "scale-up" && data.for ? now() + milliseconds(data.for) : Number.NEGATIVE_INFINITY,
-          yes: [],
+          yes: [...yes],
           wrote: new Set(),
           interruptions: 0,
         });

@@ -23,7 +23,8 @@ import { createAllClearJudge } from "./all-clear.ts";
 import { badDayInvariants } from "./bad-days.ts";
 import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
-import type { ExceptionCounts } from "./exceptions.ts";
+import { createCues } from "./cues.ts";
+import type { ExceptionCounts, ExceptionName } from "./exceptions.ts";
 import type { PredictionCounts } from "./excuses.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
@@ -45,6 +46,7 @@ import { poweroffInvariants } from "./poweroffs.ts";
 import { createPredictionJudge, matchesPrediction } from "./predictions.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { proofInvariants } from "./proof.ts";
+import { quorumLossInvariants } from "./quorum-loss.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -65,6 +67,10 @@ export interface History {
   readonly maintenance?: boolean;
   /** The site also has a pool of GPU machines that scales, and a limit of watts. */
   readonly capacity?: Capacity;
+  /** It has only `cp-1`, and so two machines fewer. */
+  readonly oneControlPlane?: boolean;
+  /** It has `guards.quorumLoss: power-cycle`. */
+  readonly quorumLoss?: boolean;
   /** Two of its workers have only Wake-on-LAN. */
   readonly wol?: boolean;
   /** Some machines have outlets, and two of them nothing else. */
@@ -121,6 +127,10 @@ export interface SimulationOptions {
   readonly sabotage?: Sabotage;
   /** Checks only this invariant, and stops at its first violation. Default: checks all invariants until the end. */
   readonly only?: string;
+  /** The judge does not accept this exception. */
+  readonly without?: ExceptionName;
+  /** False ends the simulation with the history, and saves the hours in which the site settles. Default true. */
+  readonly settles?: boolean;
 }
 
 /**
@@ -139,13 +149,23 @@ export async function simulate(history: History, options: SimulationOptions = {}
   }
 }
 
-async function run(history: History, { only, sabotage = {} }: SimulationOptions): Promise<Result> {
+async function run(history: History, { only, sabotage = {}, settles = true, without }: SimulationOptions): Promise<Result> {
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const config = configOf(history);
   const over = new AbortController();
-  const story = createStory(() => clock.mono());
+  const cue = createCues(history.happenings, (happening) => {
+    const playNow = () => play({ ...happening, at: Math.round(clock.mono() / 1000) });
+    if (happening.at === 0) playNow();
+    else scene.later(happening.at, playNow);
+  });
+  const story = createStory(() => clock.mono(), cue);
+  const play = (happening: Happening): void => {
+    const { happen, tell } = kindOf(happening.what);
+    story.tell("!", tell(happening));
+    happen(scene, happening);
+  };
   const violations: Violation[] = [];
   const wrong = (invariant: string, what: string | undefined) => {
     if (what === undefined || (only ?? invariant) !== invariant || violations.some((one) => one.invariant === invariant)) return;
@@ -159,16 +179,19 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     () => clock.mono(),
     () => world,
     ups,
+    without,
   );
   const world: FakeWorld = createFakeWorld(clock, {
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
+      cue(`${request.verb} is on its way to ${request.machine}`);
       const sent = observed.reached(request);
       mains?.reached(sent);
       for (const [name, judge] of Object.entries({
         ...requestInvariants,
         ...poweroffInvariants,
         ...restartInvariants,
+        ...quorumLossInvariants(history.quorumLoss),
         ...badDayInvariants,
         ...proofInvariants,
         ...budgetInvariants,
@@ -336,17 +359,12 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       () => true,
       () => false,
     );
-  for (const happening of history.happenings) {
+  for (const happening of history.happenings.filter((one) => !one.cue)) {
     if (!(await pass(happening.at * 1000 - clock.mono()))) break;
-    const { happen, tell } = kindOf(happening.what);
-    const play = () => {
-      story.tell("!", tell(happening));
-      happen(scene, happening);
-    };
-    if (predictions) await predictions.around(play);
-    else play();
+    if (predictions) await predictions.around(() => play(happening));
+    else play(happening);
   }
-  if (await pass(history.days * 86_400_000 - clock.mono()))
+  if ((await pass(history.days * 86_400_000 - clock.mono())) && settles)
     wrong("every state has a command that ends it, and nothing of ours is left over", await settle(scene, story, pass));
   over.abort();
   await judging;
