@@ -6,7 +6,13 @@ import type { TalosOs } from "./talos-os.ts";
 test("a wiped control plane replaces its old etcd member by itself", async () => {
   const etcd = createLabEtcd();
   const withEmptyDisk = (hostname: string) => {
-    const os = { storage: {}, reading: () => ({ hostname }), boot: {}, servicesRun: () => true } as unknown as TalosOs;
+    const os = {
+      storage: {},
+      reading: () => ({ hostname }),
+      boot: {},
+      clock: { mono: () => 0 },
+      servicesRun: () => true,
+    } as unknown as TalosOs;
     return createMembership(() => os, etcd);
   };
   etcd.begin("cp-1", () => true);

@@ -208,3 +208,11 @@ describe("a slow installation", () => {
     await leftDisarmed(rig, "console");
   });
 });
+
+test("a blank machine beside a running cluster is not urgent", async () => {
+  const watch = ["recovery", "power", "diagnosis", "attention"];
+  const rig = await startRig({ machines: ["w-01", { name: "w-02", blank: true }], functions, watch });
+  await rig.clock.sleep(10 * minutes);
+  const entries = (await rig.runtime.attention.all()).filter(({ machines }) => machines.includes("w-02"));
+  expect(entries).toMatchObject([{ severity: "normal", what: "w-02: off, and not in the cluster yet" }]);
+});
