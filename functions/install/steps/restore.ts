@@ -5,6 +5,7 @@ import { etcdAnywhere } from "../../fragments/etcd.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
 import { controlPlanesOf } from "../../probes/etcd-picture.ts";
 import { identityOf } from "./disks.ts";
+import { rejoinText } from "./members.ts";
 
 type Restoring = Pick<Ports, "inventory" | "power" | "talos" | "snapshots" | "cluster" | "restrictions">;
 
@@ -33,7 +34,7 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
     throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a running control plane: docs/how-to/restore-etcd.md" });
   const { bytes, sha256, where, at } = found;
   const identity = identityOf(ports.inventory.machine(machine));
-  return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off };
+  return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off, afterwards: rejoinText };
 }
 
 /** The question that a person is asked before a restore. */
@@ -54,7 +55,9 @@ export async function requireDeadCluster(ports: Restoring, signal: AbortSignal):
       hint: "Nothing was done. To clear the control planes first: docs/how-to/restore-etcd.md",
     });
   if (is === "cannot-tell")
-    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Power that machine off first" });
+    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, {
+      hint: "Power that machine off first. If it is only rebooting, repeat the command when it is back",
+    });
   if (version !== undefined)
     throw new RefusedError(`The Kubernetes API responds (${version}), so etcd is still running`, { hint: "Nothing was done" });
   return off;
