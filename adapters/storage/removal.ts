@@ -1,6 +1,7 @@
 import { LightsoutError, listed, shellWord } from "#events";
 import { field, textAt } from "../cluster/kubernetes/json.ts";
 import { isReady } from "../cluster/kubernetes/view.ts";
+import { readOtherLayouts, type ShardedVolume } from "./longhorn-shards.ts";
 import type { ReadObjects, RemovalEffect } from "./port.ts";
 
 /** `undefined` if the cluster does not have this kind of storage. */
@@ -23,7 +24,10 @@ export async function longhornRemoval(readObjects: ReadObjects, node: string, si
   const nodeOf = (replica: unknown): string => textAt(replica, "spec", "nodeID");
   const volumeOf = (replica: unknown): string => textAt(replica, "spec", "volumeName");
   const own = replicas.filter((replica) => nodeOf(replica) === node);
-  if (own.length === 0) return [];
+  const { sharded, unlocated } = await readOtherLayouts(readObjects, signal);
+  const ownSharded = sharded.filter(({ shards }) => shards.some((shard) => shard.node === node));
+  const effects: RemovalEffect[] = unlocated ? [{ what: unlocated.why, atRisk: unlocated.volumes, fix: unlocated.fix }] : [];
+  if (own.length + ownSharded.length === 0) return effects;
 
   const nodes = await readCore(readObjects, "/api/v1/nodes", signal);
   const staying = new Set(nodes.filter(isReady).map((other) => textAt(other, "metadata", "name")));
@@ -35,7 +39,6 @@ export async function longhornRemoval(readObjects: ReadObjects, node: string, si
   const namespace = textAt(own[0], "metadata", "namespace") || "longhorn-system";
   const eviction = JSON.stringify({ spec: { allowScheduling: false, evictionRequested: true } });
   const cleanup = `In Longhorn, disable scheduling on ${node}, then delete its replicas and the node`;
-  const effects: RemovalEffect[] = [];
   if (atRisk) {
     const fix = `Evict its replicas, and wait until they have moved: kubectl -n ${shellWord(namespace)} patch nodes.longhorn.io ${node} --type merge -p ${shellWord(eviction)}`;
     effects.push({ what: `No other Ready Node has a healthy Longhorn replica of ${listed(atRisk)}`, atRisk, fix, cleanup });
@@ -44,7 +47,21 @@ export async function longhornRemoval(readObjects: ReadObjects, node: string, si
     const what = `Longhorn loses a replica of ${listed(safe)}, and needs another Node with free space to rebuild it`;
     effects.push({ what, atRisk: [], cleanup });
   }
-  return effects;
+  return [...effects, ...shardEffects(ownSharded, node, staying)];
+}
+
+/** An erasure-coded volume survives if Ready Nodes keep as many healthy shards as it has data chunks. */
+function shardEffects(volumes: readonly ShardedVolume[], node: string, staying: ReadonlySet<string>): RemovalEffect[] {
+  const survives = ({ needs, shards }: ShardedVolume) =>
+    shards.filter((shard) => shard.isHealthy && staying.has(shard.node)).length >= needs;
+  const cleanup = `In Longhorn, disable scheduling on ${node}, then delete its shards and the node`;
+  const fix = `In Longhorn, disable scheduling on ${node} and request its eviction, then wait until its shards have moved`;
+  return [...Map.groupBy(volumes, survives)].map(([isSafe, group]) => {
+    const names = group.map(({ name }) => name).toSorted();
+    return isSafe
+      ? { what: `Longhorn loses a shard of ${listed(names)}, and needs another Node with free space to rebuild it`, atRisk: [], cleanup }
+      : { what: `The other Ready Nodes have too few healthy Longhorn shards of ${listed(names)}`, atRisk: names, fix, cleanup };
+  });
 }
 
 /** Only Ceph knows whether its other OSDs can take the data, and Kubernetes does not show that. So every OSD is at risk. */

@@ -2,6 +2,7 @@ import { type Clock, explain, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
 import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
 import { cephOsds, longhornDisks } from "./devices.ts";
+import { readOtherLayouts } from "./longhorn-shards.ts";
 import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 import { cephRemoval, longhornRemoval } from "./removal.ts";
@@ -175,11 +176,18 @@ async function cephNodes(readObjects: ReadObjects, signal?: AbortSignal): Promis
   return (await Promise.all([nodesOf("mon", "monitor"), nodesOf("osd", "OSD")])).flat();
 }
 
-/** The Nodes with a replica of Longhorn. A stopped replica counts too: it has the data of a detached volume. */
+/** The Nodes with a replica or a shard of Longhorn. A stopped replica counts too: it has the data of a detached volume. */
 async function longhornNodes(readObjects: ReadObjects, signal?: AbortSignal): Promise<Holders> {
-  return (await readObjects("/apis/longhorn.io/v1beta2/replicas", signal))?.flatMap((replica) =>
-    holder(field(replica, "spec", "nodeID"), `it has a Longhorn replica of ${word(field(replica, "spec", "volumeName"))}`),
-  );
+  const replicas = await readObjects("/apis/longhorn.io/v1beta2/replicas", signal);
+  if (!replicas) return undefined;
+  const { sharded, unlocated } = await readOtherLayouts(readObjects, signal);
+  if (unlocated) throw new LightsoutError("LO_STORAGE", unlocated.why, { hint: unlocated.fix });
+  return [
+    ...sharded.flatMap(({ name, shards }) => shards.flatMap(({ node }) => holder(node, `it has a Longhorn shard of ${name}`))),
+    ...replicas.flatMap((replica) =>
+      holder(field(replica, "spec", "nodeID"), `it has a Longhorn replica of ${word(field(replica, "spec", "volumeName"))}`),
+    ),
+  ];
 }
 
 /**

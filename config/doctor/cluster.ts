@@ -112,6 +112,7 @@ const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
   volumes: "unbound volumes are not visible, so a pod may wake a machine that cannot mount its volume,",
   podEvents: "pending pods get no Event that says which machine is waking for them and when it will be ready,",
   longhornDisks: "lost Longhorn disks are not noticed",
+  longhornShards: "an erasure-coded Longhorn volume keeps every machine from sleeping and from being removed",
   longhornNodes: "a machine that runs Longhorn keeps its Node while it sleeps",
 };
 
@@ -121,11 +122,13 @@ async function checkPermissions(
   signal: AbortSignal,
 ): Promise<Finding> {
   // If discovery fails, Longhorn may be installed.
-  const hasLonghorn = await cluster.rightToRead({ apiVersion: "longhorn.io/v1beta2", kind: "Node" }, signal).then(Boolean, () => true);
+  const hasKind = (kind: string) => cluster.rightToRead({ apiVersion: "longhorn.io/v1beta2", kind }, signal).then(Boolean, () => true);
+  const hasLonghorn = await hasKind("Node");
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
     longhornDisks: hasLonghorn && ["auto", "longhorn"].includes(storage.replicated),
+    longhornShards: hasLonghorn && ["auto", "longhorn"].includes(storage.replicated) && (await hasKind("Shard")),
     // The check of dependencies says what it could not compare.
     services: false,
     approving: serving === "approve",

@@ -26,6 +26,8 @@ rules:
   - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }
   # To detect lost Longhorn disks.
   - { apiGroups: [longhorn.io], resources: [nodes], verbs: [list] }
+  # To find the Nodes of erasure-coded Longhorn volumes.
+  - { apiGroups: [longhorn.io], resources: [shards], verbs: [list] }
   # To find GPUs that the DRA driver has tainted. Needed only for machines with GPUs.
   - { apiGroups: [resource.k8s.io], resources: [resourceslices], verbs: [list, watch] }
   # To detect that Lightsout depends on a service in this cluster. Optional.

@@ -23,6 +23,7 @@ export interface Permission {
     | "podEvents"
     | "longhornNodes"
     | "longhornDisks"
+    | "longhornShards"
     | "gpus"
     | "services";
 }
@@ -52,6 +53,7 @@ export const permissions: readonly Permission[] = [
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
   ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornDisks" }),
+  ...all("longhorn.io", ["shards"], ["list"], { only: "longhornShards" }),
   ...all("resource.k8s.io", ["resourceslices"], ["list", "watch"], { only: "gpus" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["list"]),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["get"], { only: "approving" }),

@@ -1,6 +1,8 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import { createStorage } from "#adapters/storage/mod.ts";
 import { systemClock } from "#events";
+import { createKubeApi } from "#test/lab/kube-api.ts";
 
 const status = (isReady: boolean) => ({ conditions: [{ type: "Ready", status: isReady ? "True" : "Unknown" }] });
 const nodes = ["a", "b", "down"].map((name) => ({ metadata: { name }, status: status(name !== "down") }));
@@ -59,4 +61,48 @@ test("a Node without storage has no effects, and storage that cannot be read is 
   expect(await effectsOf({ replicas: [replica("b")] })).toEqual([]);
   await expect(effectsOf({}, "ceph")).rejects.toThrow("the cluster has none");
   await expect(effectsOf({ cephclusters: [{}] })).rejects.toThrow("cannot be listed");
+});
+
+const volume = (type: string) => ({ metadata: { name: "photos" }, spec: { dataLayout: { type, dataChunks: 2, parityChunks: 1 } } });
+const shard = (nodeID: string, state = "normal") => ({ spec: { shardGroupName: "photos", nodeID }, status: { state } });
+
+test.each([
+  ["are enough", [shard("b"), shard("b")], []],
+  ["include a failed one", [shard("b"), shard("b", "failed")], ["photos"]],
+  ["include one that is being replaced", [shard("b"), shard("b", "replacing")], ["photos"]],
+  ["include one on a Node that is down", [shard("b"), shard("down")], ["photos"]],
+  ["include a second one on this Node", [shard("b"), shard("a")], ["photos"]],
+])("Longhorn: the other shards of an erasure-coded volume %s", async (_, others, atRisk) => {
+  expect(await effectsOf({ nodes, replicas: [], volumes: [volume("sharded")], shards: [shard("a"), ...others] })).toMatchObject([
+    { atRisk },
+  ]);
+});
+
+/** A cluster with Longhorn and one volume. Without `shards`, reading them is forbidden. */
+async function withVolume(type: string, shards?: readonly unknown[]) {
+  const api = await createKubeApi({ hosts: [], clock: systemClock });
+  const options = { kubeconfig: { text: api.kubeconfig }, site: "lab", nodeOf: String, machineOf: String, clock: systemClock };
+  const cluster = createKubernetesCluster(options);
+  onTestFinished(() => cluster.close().then(api.close));
+  api.intercept(({ path }) => {
+    if (!path.includes("longhorn.io")) return undefined;
+    const items = path.includes("/shards") ? shards : path.includes("/volumes") ? [volume(type)] : [];
+    return items ? { code: 200, body: { items } } : { code: 403, body: { kind: "Status", reason: "Forbidden" } };
+  });
+  return createStorage({ readObjects: cluster.readObjects, kind: "longhorn", clock: systemClock });
+}
+
+test("Longhorn: a Node with a shard holds storage, and a replicated volume needs no permission for shards", async () => {
+  expect([...(await (await withVolume("sharded", [shard("a")])).nodes())]).toEqual([["a", "it has a Longhorn shard of photos"]]);
+  for (const type of ["", "replicated"]) expect(await (await withVolume(type)).removalEffects?.("a")).toEqual([]);
+});
+
+test.each([
+  ["of an unknown layout", "striped", [], "upgrade Lightsout"],
+  ["whose shards are not found", "sharded", [], "Move the data"],
+  ["whose shards may not be read", "sharded", undefined, "rbac.yaml"],
+])("Longhorn: a volume %s may be on any Node", async (_, type, shards, fix) => {
+  const storage = await withVolume(type, shards);
+  expect(await storage.removalEffects?.("a")).toMatchObject([{ atRisk: ["photos"], fix: expect.stringContaining(fix) }]);
+  await expect(storage.nodes()).rejects.toThrow(`which Nodes have the data of the Longhorn volume photos (layout ${type})`);
 });
