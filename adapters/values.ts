@@ -177,6 +177,9 @@ export function choice<const Word extends string>(words: readonly Word[], instea
 /** A path as written; `load` makes it absolute. */
 export const path = text("a path");
 
+/** Whether a text that should be a path is a URL. */
+export const isUrl = (given: string): boolean => /^\s*[a-z][a-z0-9+.-]+:\/\//i.test(given);
+
 /** A host name or an IP address, without a scheme and a port. A prefix length is dropped. */
 export const host = value(
   "a host name or an IP address",
@@ -214,7 +217,7 @@ export function section<Shape extends z.ZodRawShape>(shape: Shape) {
   return z.strictObject(shape, { error: (issue) => (issue.code === "unrecognized_keys" ? keys : undefined) });
 }
 
-/** A map whose keys people choose. Each key must match `form`. */
-export function named<Value extends z.ZodType>(form: RegExp, content: Value) {
-  return z.record(z.string().regex(form), content);
+/** A map whose keys people choose. Each key must match `form`, and `fix` says how. */
+export function named<Value extends z.ZodType>(form: RegExp, content: Value, fix = "Use only lower-case letters, digits, - and .") {
+  return z.record(z.string().regex(form, fix), content);
 }

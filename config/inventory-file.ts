@@ -5,7 +5,7 @@ import { shown } from "#adapters/values.ts";
 import { listed } from "#events";
 import { type Document, isRawMap, type Raw } from "./schema/document.ts";
 import { isPipe, readTrusted } from "./schema/file-access.ts";
-import { readMachinesCsv, type Table } from "./schema/machines-csv.ts";
+import { type Readings, readMachinesCsv, type Table } from "./schema/machines-csv.ts";
 import type { Finding, Problem } from "./schema/problem.ts";
 import { absolute, type Environment } from "./schema/secret.ts";
 
@@ -43,7 +43,7 @@ interface From {
   readonly onFile?: (file: string) => void;
   readonly csv?: Uint8Array;
   readonly offline?: object;
-  readonly mayKeepMarker?: () => boolean;
+  readonly readings?: Readings;
 }
 
 const maxUnknownPools = 20;
@@ -145,5 +145,5 @@ function openTable(given: string, document: Document, from: From): { name: strin
     ? { bytes: from.csv }
     : pipe || readTrusted(path, { kind: "inventory", name, whenAbsent: fix, anyOwner: from.offline !== undefined });
   if ("message" in read) return refused({ file: name, line: 1, column: 1, path: "", ...read });
-  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes, document.value, from.mayKeepMarker) };
+  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes, document.value, from.readings) };
 }

@@ -4,6 +4,8 @@ import { isRawMap, type Raw, readDocument } from "./schema/document.ts";
 import { findDuplicates } from "./schema/duplicates.ts";
 import { readTrusted } from "./schema/file-access.ts";
 import { findings } from "./schema/findings.ts";
+import { imageUrls } from "./schema/firmware.ts";
+import type { Readings } from "./schema/machines-csv.ts";
 import type { MachineConfig } from "./schema/merge.ts";
 import { contentProblems, fileProblems, withPaths } from "./schema/paths.ts";
 import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
@@ -81,31 +83,65 @@ export const parseConfig = (text: Uint8Array | string, from: Source): Config =>
 type Source = LoadOptions & { readonly file: string; readonly folder: string };
 
 /**
- * 0.4.0 read a pool `tbd` in a CSV file as empty, so its machines may depend on the default pool. If a configuration is valid only with
- * such markers as empty cells, it is read that way, and the warnings say so.
+ * 0.5.0 skipped some CSV columns, such as those of `firmware`. If a configuration is valid only without them, the columns of as few keys as
+ * possible are skipped again, and the errors become warnings.
  */
 function parse(bytes: Uint8Array, from: Source): Omit<LoadedConfig, "file"> {
-  let hasKeptMarker = false;
+  const newColumns = new Map<string, string | undefined>();
   try {
-    return parseWith(bytes, from, () => {
-      hasKeptMarker = true;
-      return true;
+    return parseMarkers(bytes, from, ({ name, path }) => {
+      newColumns.set(name, path[0]);
+      return false;
     });
   } catch (error) {
-    if (!hasKeptMarker || !(error instanceof ConfigError)) throw error;
-    try {
-      return parseWith(bytes, from, () => false);
-    } catch {
-      throw error;
+    if (!(error instanceof ConfigError)) throw error;
+    const keys = [...new Set(newColumns.values())];
+    for (const skipped of [...keys.map((key) => [key]), ...(keys.length > 1 ? [keys] : [])]) {
+      const loaded = unlessInvalid(() => parseMarkers(bytes, from, ({ path }) => skipped.includes(path[0])));
+      if (!loaded) continue;
+      const names = [...newColumns].flatMap(([name, key]) => (skipped.includes(key) ? name : []));
+      const effect = `Until this is fixed, these columns are not read for any machine: ${names.join(", ")}`;
+      const warnings = error.problems.slice(0, 20).map((problem) => ({ ...problem, message: `${problem.message}. ${effect}` }));
+      return { ...loaded, warnings: [...warnings, ...loaded.warnings] };
     }
+    throw error;
   }
 }
 
-function parseWith(bytes: Uint8Array, from: Source, mayKeepMarker: () => boolean): Omit<LoadedConfig, "file"> {
+function unlessInvalid<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ConfigError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * 0.4.0 read a pool `tbd` in a CSV file as empty, so its machines may depend on the default pool. If a configuration is valid only with
+ * such markers as empty cells, it is read that way, and the warnings say so.
+ */
+function parseMarkers(bytes: Uint8Array, from: Source, skips: Readings["skips"]): Omit<LoadedConfig, "file"> {
+  let hasKeptMarker = false;
+  const mayKeepMarker = () => {
+    hasKeptMarker = true;
+    return true;
+  };
+  try {
+    return parseWith(bytes, from, { mayKeepMarker, skips });
+  } catch (error) {
+    if (!hasKeptMarker || !(error instanceof ConfigError)) throw error;
+    const loaded = unlessInvalid(() => parseWith(bytes, from, { mayKeepMarker: () => false, skips }));
+    if (loaded) return loaded;
+    throw error;
+  }
+}
+
+function parseWith(bytes: Uint8Array, from: Source, readings: Readings): Omit<LoadedConfig, "file"> {
   const document = readDocument(from.file, bytes);
   if (document.value === undefined) throw new ConfigError(from.file, document.problems);
   const written = from.instead ? { ...document, value: withInventory(document.value, from.instead) } : document;
-  const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, { ...from, mayKeepMarker });
+  const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, { ...from, readings });
   const found: Finding[] = [];
   const secretFiles = new Set<string>();
   const refer = (text: string) => {
@@ -143,7 +179,8 @@ function parseWith(bytes: Uint8Array, from: Source, mayKeepMarker: () => boolean
   const taken = new Set(problems.map(place));
   for (const problem of found.slice(0, most).map(locate)) if (!taken.has(place(problem))) problems.push(problem);
   if (!config || problems.length > 0) throw new ConfigError(from.file, problems);
-  return { config, inventory, secretFiles, warnings, unread };
+  const urls = imageUrls({ ...(isRawMap(written.value) && written.value), machines }).map(locate);
+  return { config, inventory, secretFiles, warnings: [...warnings, ...urls], unread };
 }
 
 function withInventory(value: Raw, { machines, pools }: WrittenInventory): Raw {

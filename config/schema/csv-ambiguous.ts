@@ -33,7 +33,8 @@ function settleMarker(cell: string, column: Column, { isExport, mayKeepMarker }:
   const text = bare(cell);
   const isWord = canBeName(text, column);
   if (isWord && isMarkedText(cell) && mayKeepMarker()) return { value: column.kind === "list" ? [text] : text };
-  if (isExport && isProgramMarker(text)) return { value: undefined };
+  // None is also a usual value of BIOS settings.
+  if (isExport && isProgramMarker(text) && !(text === "None" && column.name.startsWith("firmware.settings."))) return { value: undefined };
   const fix = `Leave the cell empty for no ${column.name}${isWord ? `, or write '${text} if that is its name` : ""}`;
   // No release has read these words of an export as names.
   const isName = !isExport && isLikelyName(text, column) && mayKeepMarker();

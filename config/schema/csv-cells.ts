@@ -31,7 +31,7 @@ const lost: readonly (readonly [RegExp, Refused])[] = [
 /** Reads a cell as the value of a key. `undefined` if it is empty, or a marker for that. */
 export function readCell(cell: string, column: Column): string | string[] | Refused | undefined {
   const text = bare(cell);
-  if (text === "None" && /^(bmc\.kind|repair|gpuFaults|trust)$/.test(column.name))
+  if (text === "None" && /^(bmc\.kind|repair|gpuFaults(\.upTo)?|trust)$/.test(column.name))
     return new Refused(
       "is ambiguous: it could be one of the allowed values, or mean that the cell is empty",
       "Leave the cell empty, or write the value in lower case",
@@ -43,6 +43,8 @@ export function readCell(cell: string, column: Column): string | string[] | Refu
   if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name) && !isMarkedText(cell)) return new Refused(changedToNumber, rewrite);
   const refused = cell.startsWith("'=") || isDesignation(text, column) ? undefined : lost.find(([pattern]) => pattern.test(text))?.[1];
   if (refused || column.kind !== "list") return refused ?? text;
+  // A kernel argument may contain commas.
+  if (/kernelArgs$/i.test(column.name)) return text.split(/\s+/);
   const items = (column.name === "macs" ? macItems : column.name === "domains" ? nameItems : wordItems)(text);
   return items.length > 0 ? items : undefined;
 }

@@ -8,7 +8,12 @@ export interface Key {
   /** As a header names it. */
   readonly name: string;
   readonly path: readonly string[];
-  readonly kind: "text" | "list" | "map" | "entry";
+  /** A `section` does not fit into a cell. It is known so that its column is not skipped in silence. */
+  readonly kind: "text" | "list" | "map" | "entry" | "section";
+  /** Of a map whose entries have keys, such as `checks`. */
+  readonly entryKeys?: readonly Key[];
+  /** Releases up to 0.5.0 did not read its column, so their files may have anything there. */
+  readonly isNew?: true;
 }
 
 /** A column that is read. */
@@ -49,19 +54,26 @@ export const outletColumn = (index: number): string => (index === 0 ? "mains" : 
 
 type Part = z.core.JSONSchema.BaseSchema;
 
-/** All keys below a part of the schema that fit into a cell. A schematic fits by its id. */
-function keysOf({ additionalProperties, anyOf, inOneWord, items, properties, type }: Part, path: readonly string[] = []): readonly Key[] {
+/** All keys below a part of the schema. A key with a short form is a key itself, and one that may be a list stands for one item. */
+function keysOf(part: Part, path: readonly string[] = []): readonly Key[] {
+  const { additionalProperties: entry, anyOf, inOneWord, items, properties, type } = part;
   if (path.join() === "mains")
     return Array.from({ length: maxOutlets }, (_, index) => keysOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
-  if (properties && inOneWord === undefined)
-    return Object.entries(properties).flatMap(([key, part]) => (typeof part === "object" ? keysOf(part, [...path, key]) : []));
   const [first, index, ...rest] = path;
   const name = (first === "mains" ? [outletColumn(Number(index)), ...rest] : path).join(".");
-  if (type === "array") return typeof items === "object" && "properties" in items ? [] : [{ name, path, kind: "list" }];
-  return [{ name, path, kind: typeof additionalProperties === "object" ? "map" : "text" }];
+  const asNew = (key: Key): Key => ({ ...key, isNew: true });
+  const item = anyOf?.find((form) => form.properties);
+  if (item && anyOf?.some((form) => form.type === "array")) return keysOf(item, path).map(asNew);
+  if (properties) {
+    const below = Object.entries(properties).flatMap(([key, one]) => (typeof one === "object" ? keysOf(one, [...path, key]) : []));
+    return inOneWord === undefined ? [{ name, path, kind: "section" }, ...below] : [{ name, path, kind: "text" }, ...below.map(asNew)];
+  }
+  if (type === "array") return [{ name, path, kind: typeof items === "object" && "properties" in items ? "section" : "list" }];
+  if (typeof entry !== "object") return [{ name, path, kind: "text" }];
+  return [{ name, path, kind: "map", ...(entry.properties && { entryKeys: keysOf(entry).filter(({ kind }) => kind !== "section") }) }];
 }
 
-let known: { readonly maps: readonly Key[]; readonly byName: ReadonlyMap<string, Column> } | undefined;
+let known: { readonly keys: readonly Key[]; readonly maps: readonly Key[]; readonly byName: ReadonlyMap<string, Column> } | undefined;
 
 /** Made when it is first needed, because most configurations have no CSV file. */
 function knownColumns(): NonNullable<typeof known> {
@@ -70,19 +82,24 @@ function knownColumns(): NonNullable<typeof known> {
   const spelled = keys.flatMap((key) => {
     // Nautobot writes cf_ before a custom field. Whoever has made one for a key means it.
     const names = [key.name, `cf_${key.name}`, ...(otherNames[key.name]?.split(", ") ?? [])];
-    return key.kind === "map" ? [] : names.map((name, rank) => [folded(name), { ...key, rank }] as const);
+    return key.kind === "map" || key.kind === "section" ? [] : names.map((name, rank) => [folded(name), { ...key, rank }] as const);
   });
-  known = { maps: keys.filter(({ kind }) => kind === "map"), byName: new Map(spelled) };
+  known = { keys, maps: keys.filter(({ kind }) => kind === "map"), byName: new Map(spelled) };
   return known;
 }
 
 /** The column that has this name by itself. */
 export function columnNamed(name: string): Column | undefined {
   const { byName, maps } = knownColumns();
-  const map = maps.find((one) => name.toLowerCase().startsWith(`${one.name.toLowerCase()}.`));
-  if (!map) return byName.get(folded(name));
+  const found = maps.find((one) => name.toLowerCase().startsWith(`${one.name.toLowerCase()}.`));
+  if (!found) return byName.get(folded(name));
+  const { entryKeys, ...map } = found;
   const key = name.slice(map.name.length + 1);
-  return { name: `${map.name}.${key}`, path: [...map.path, key], kind: "entry", rank: 0 };
+  // The name of an entry may have dots too.
+  const inner = entryKeys?.find((one) => key.toLowerCase().endsWith(`.${one.name.toLowerCase()}`));
+  if (!inner) return { ...map, name: `${map.name}.${key}`, path: [...map.path, key], kind: "entry", rank: 0 };
+  const entry = key.slice(0, -inner.name.length - 1);
+  return { name: `${map.name}.${entry}.${inner.name}`, path: [...map.path, entry, ...inner.path], kind: inner.kind, rank: 0 };
 }
 
 /** Returns a function that tells what a header's cell names. `columns` comes before our own names. */
@@ -104,13 +121,14 @@ function suggestKey(name: string): string {
 }
 
 /** For an unknown column that is probably meant as one of ours: what to write instead. `undefined` for any other column. */
-export function misspelling(name: string): string | undefined {
+export function misspelling(name: string, { withNewKeys = false } = {}): string | undefined {
   const text = folded(name);
   if (lookalikes.has(text.replace(/^cf/, ""))) return undefined;
+  const counts = ({ isNew }: Key) => withNewKeys || !isNew;
   const { byName, maps } = knownColumns();
   const reachOf = (spelling: string, { rank }: Column) => (rank > 0 ? Number(spelling.length > 7) : spelling.length > 6 ? 2 : 1);
   const near = [...byName]
-    .filter(([spelling]) => Math.abs(spelling.length - text.length) <= 2)
+    .filter(([spelling, column]) => counts(column) && Math.abs(spelling.length - text.length) <= 2)
     .map(([spelling, column]) => ({ column, far: edits(text, spelling), reach: reachOf(spelling, column) }))
     .filter(({ far, reach }) => far <= reach)
     .toSorted((one, other) => one.far - other.far)[0];
@@ -121,9 +139,20 @@ export function misspelling(name: string): string | undefined {
   }
   // The name of a section, or a dotted name that begins like one, such as bmc.pass, talso.labels.gpu or disk.id.
   const [first = "", second] = name.slice(0, 100).toLowerCase().split(".");
-  const parents = [...byName.values(), ...maps].flatMap(({ kind, path }) => (kind === "map" ? path : path.slice(0, -1)));
+  const parents = [...byName.values(), ...maps].filter(counts).flatMap(({ kind, path }) => (kind === "map" ? path : path.slice(0, -1)));
   const isBelow = second !== undefined && parents.some((parent) => parent.length > 2 && edits(first, parent.toLowerCase()) <= 1);
   return isBelow || /^(bmc|mains|talos)$/.test(text) ? suggestKey(name) : undefined;
+}
+
+/** For a column that is named after a key that no cell can hold: what to write instead. */
+export function insteadOfSection(name: string): string | undefined {
+  const { keys } = knownColumns();
+  const [own = ""] = name.split("[");
+  const section = keys.find((key) => key.path.length > 0 && ["section", "map"].includes(key.kind) && folded(key.name) === folded(own));
+  if (!section) return undefined;
+  const first = keys.find((key) => key.kind !== "section" && key.name.startsWith(`${section.name}.`));
+  const example = section.kind === "map" ? [section.name, "<name>", ...(section.entryKeys?.[0]?.path ?? [])].join(".") : first?.name;
+  return example ? `Use a column for each of its keys, such as ${example}.` : `Set ${section.name} in a pool.`;
 }
 
 /** How to say in the configuration that a column is none of ours. */

@@ -1,7 +1,7 @@
 import { shown } from "#adapters/values.ts";
 import { type Csv, findHeader, type Row, readCsv } from "./csv.ts";
 import { bare } from "./csv-cells.ts";
-import { type Column, type ColumnNames, createNaming, howToIgnore, misspelling } from "./csv-columns.ts";
+import { type Column, type ColumnNames, columnNamed, createNaming, howToIgnore, insteadOfSection, misspelling } from "./csv-columns.ts";
 
 /** Reports something at an offset of the text. */
 export type Report = (offset: number, path: string, message: string, fix: string) => void;
@@ -28,13 +28,20 @@ export const isRead = (column: Columns[number] | undefined): column is Column =>
 /** Whether the file was not written for Lightsout. */
 export const isExport = (columns: Columns): boolean => columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
 
+/** How a header is read. */
+export interface HeaderOptions {
+  readonly warn?: Report;
+  /** Asked about each column that releases up to 0.5.0 did not read. */
+  readonly skips?: ((column: Column) => boolean) | undefined;
+}
+
 /** Finds the header of a text, and reads what its columns hold. */
-export function readSheet(text: string, told: ColumnNames, refuse: Report): Sheet {
+export function readSheet(text: string, told: ColumnNames, refuse: Report, options: HeaderOptions = {}): Sheet {
   const naming = createNaming(told);
   const start = findHeader(text, (cells) => scoreOf(cells, naming));
   const { rows: all, ...csv } = readCsv(text, start);
   const [header, ...rows] = all;
-  const columns = header && readHeader(header, naming, refuse);
+  const columns = header && readHeader(header, naming, refuse, options);
   const nameAt = columns?.findIndex((column) => isRead(column) && column.name === "name") ?? -1;
   return { ...csv, separator: start.separator, header, rows, columns, nameAt };
 }
@@ -50,7 +57,7 @@ function scoreOf(cells: readonly string[], naming: Naming): number {
   return isHeader ? new Set(known.map(({ name }) => name)).size - (cells[0]?.startsWith("#") ? 0.5 : 0) : 0;
 }
 
-function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Columns | undefined {
+function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report, { skips, warn }: HeaderOptions): Columns | undefined {
   const refuseAll = (message: string, fix: string): undefined => void refuse(starts[0] ?? 0, "", message, fix);
   if (cells.length > maxColumns) return refuseAll(`The first line has ${cells.length} columns`, firstLine);
   const names = cells.map(bare);
@@ -65,11 +72,19 @@ function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Col
     const given = names[index] ?? "";
     if (given === "") return "unnamed";
     if (column === "ignore") return "unread";
+    const report = (to: Report | undefined, why: string, fix: string) =>
+      to?.(starts[index] ?? 0, given, `${shown(given)} ${why}`, `${fix} To skip the column, ${howToIgnore(given)}`);
     if (column === undefined) {
-      const fix = misspelling(given);
-      if (fix) refuse(starts[index] ?? 0, given, `${shown(given)} is not a known key`, `${fix} To skip the column, ${howToIgnore(given)}`);
+      const [wrong, section] = [misspelling(given), insteadOfSection(given)];
+      // What only resembles a key that earlier releases did not read must still load.
+      const doubtful = wrong ?? misspelling(given, { withNewKeys: true });
+      if (wrong) report(refuse, section ? "does not fit into a cell" : "is not a known key", section ?? wrong);
+      else if (section) report(warn, "does not fit into a cell, so its column is not read", section);
+      else if (doubtful) report(warn, "is not a known key, so its column is not read", doubtful);
       return "unread";
     }
+    // Earlier releases refused a name such as bmc.tls.pin, and these keys in `columns`. There a mistake stays an error.
+    if (column.isNew && columnNamed(given)?.name === column.name && !misspelling(given) && skips?.(column)) return "unread";
     // The items of several columns add up to one list.
     const id = `${column.name} ${column.kind === "list" ? given.toLowerCase() : column.rank}`;
     const isTwice = seen.has(id);

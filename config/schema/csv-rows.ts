@@ -40,7 +40,10 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
   const { columns, config, header, mayKeepMarker, nameAt, refuse, warn } = lines;
   const ranked = [...columns.entries()]
     .flatMap(([index, column]) => (isRead(column) ? [{ index, column }] : []))
-    .toSorted((one, other) => one.column.rank - other.column.rank);
+    // A short form is read before the keys below it.
+    .toSorted(
+      (one, other) => Number(one.column.isNew ?? false) - Number(other.column.isNew ?? false) || one.column.rank - other.column.rank,
+    );
   const width = columns.findLastIndex((column) => column !== "unnamed") + 1;
   const context: Context = { isExport: isExport(columns), upsNames: isRawMap(config.ups) ? Object.keys(config.ups) : [], mayKeepMarker };
 
@@ -105,7 +108,15 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
       if (column.rank > 0 && column.path[0] === "bmc" && column.name !== "bmc.kind" && !hasBmc(machine, config)) continue;
       const before = column.path.reduce<Raw>(below, machine);
       const value = before === undefined || Array.isArray(before) ? valueAt(row, index, column, name) : undefined;
-      if (value !== undefined) put(machine, column.path, Array.isArray(before) ? [...new Set(before.concat(value))] : value);
+      if (value === undefined) continue;
+      const short = put(machine, column.path, Array.isArray(before) ? [...new Set(before.concat(value))] : value);
+      if (short)
+        refuse(
+          row.starts[index] ?? 0,
+          pathOf(name, ...column.path),
+          `This cannot be combined with ${short}`,
+          "Leave one of the two cells empty",
+        );
     }
     return machine.mains ? { ...machine, mains: Object.values(machine.mains) } : machine;
   };
@@ -113,12 +124,22 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
 
 const below = (raw: Raw, key: string): Raw => (isRawMap(raw) && Object.hasOwn(raw, key) ? raw[key] : undefined);
 
-function put(machine: Tree, path: readonly string[], value: Raw): void {
-  const inner = path.slice(0, -1).reduce((map, key) => {
-    map[key] ??= {};
-    return map[key] as Tree;
-  }, machine);
-  inner[path.at(-1) ?? ""] = value;
+/** The keys that short forms stand for. */
+const longForms: Readonly<Record<string, string>> = { gpuFaults: "upTo", schematic: "id" };
+
+/** Sets a key. Returns the short form that is in its way, if there is one. */
+function put(machine: Tree, path: readonly string[], value: Raw): string | undefined {
+  let map = machine;
+  for (const [depth, key] of path.slice(0, -1).entries()) {
+    const inner = below(map, key) ?? {};
+    const long = below(longForms, key);
+    if (!isRawMap(inner) && (typeof long !== "string" || long === path[depth + 1])) return path.slice(0, depth + 1).join(".");
+    const next: Tree = isRawMap(inner) ? inner : { [String(long)]: inner };
+    map[key] = next;
+    map = next;
+  }
+  map[path.at(-1) ?? ""] = value;
+  return undefined;
 }
 
 /** Whether the machine, its pool or `defaults` name a kind of BMC. */

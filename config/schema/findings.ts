@@ -37,7 +37,7 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
         return findings({ issues }).map((finding) => ({ ...finding, path: [...path, ...finding.path] }));
       }
       case "invalid_key":
-        return [{ path, on: "key", message: "The name cannot be used", fix: "Use only lower-case letters, digits, - and ." }];
+        return [{ path, on: "key", message: "The name cannot be used", fix: issue.issues[0]?.message ?? "Use another name" }];
       case "too_small":
         return [{ path, message: "The list is empty", fix: "Add at least one item, or remove the key" }];
       case "custom":

@@ -1,7 +1,9 @@
 import { z } from "zod";
 import type { DeclaredFirmware, DeclaredVersion } from "#adapters/inventory/port.ts";
-import { anyWord, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
+import { anyWord, isUrl, named, path, Refused, section, shown, text, value, word } from "#adapters/values.ts";
 import { present } from "#events";
+import { isRawMap, type Raw } from "./document.ts";
+import type { Finding } from "./problem.ts";
 
 const version = text("the version as the BMC reports it", anyWord, (given) =>
   /^(latest|newest|stable)$|^[<>=~^]|\*/i.test(given)
@@ -24,7 +26,7 @@ const refuse = (context: z.RefinementCtx, at: readonly string[], message: string
 
 const component = section({
   version: version.describe("The exact target version, as the BMC reports it."),
-  image: path.optional().describe("The vendor's update file. Without it, a version mismatch is only reported."),
+  image: path.optional().describe("Path to the vendor's update file. Without it, a version mismatch is only reported."),
   sha256: sha256.optional().describe("SHA-256 checksum of the image; required if image is set."),
 }).superRefine(({ image, sha256 }, context) => {
   if (image && !sha256) refuse(context, ["image"], "This image has no checksum", "Add sha256, from the vendor's download page");
@@ -44,8 +46,10 @@ const entry = section({
   bios: component.optional().describe("The version of the BIOS."),
   bmc: component.optional().describe("The version of the BMC."),
   settings: named(
-    /^\w[\w .#()/+:-]{0,199}$/,
+    // Vendors use any character, so only the BMC's attribute registry judges a name.
+    /^\P{Cc}{1,200}$/u,
     value("the value of a BIOS setting", (given) => given),
+    "Write the name as the BMC reports it, in one line of up to 200 characters",
   )
     .optional()
     .describe("BIOS settings, by their Redfish attribute names."),
@@ -72,9 +76,31 @@ export function listFirmware(...levels: readonly (z.output<typeof firmware> | un
   return entries.map(({ bios, bmc, model, settings }) => present({ model, bios: versionOf(bios), bmc: versionOf(bmc), settings }));
 }
 
-/** The entry with absolute paths. */
+/** Finds the images that are written as URLs, each once. They are no errors, because earlier releases loaded them. */
+export function imageUrls({ defaults, machines, pools }: { readonly [key: string]: Raw }): Finding[] {
+  const found = new Map<string, Finding>();
+  const visit = (written: Raw, at: Finding["path"]): void => {
+    if (Array.isArray(written)) for (const [index, item] of written.entries()) visit(item, [...at, index]);
+    if (!isRawMap(written)) return;
+    for (const part of ["bios", "bmc"]) {
+      const { image } = isRawMap(written[part]) ? written[part] : {};
+      if (typeof image !== "string" || !isUrl(image) || found.has(image)) continue;
+      const message = `${shown(image)} is a URL, and Lightsout does not download images, so this update will be refused`;
+      found.set(image, { path: [...at, part, "image"], message, fix: "Download the file, and set image to its path" });
+    }
+  };
+  const levels: (readonly [Raw, Finding["path"]])[] = [
+    [defaults, ["defaults"]],
+    ...Object.entries(isRawMap(pools) ? pools : {}).map(([name, pool]) => [pool, ["pools", name]] as const),
+    ...(Array.isArray(machines) ? machines : []).map((machine, index) => [machine, ["machines", index]] as const),
+  ];
+  for (const [level, at] of levels) if (isRawMap(level)) visit(level.firmware, [...at, "firmware"]);
+  return [...found.values()].slice(0, 20);
+}
+
+/** The entry with absolute paths. A URL stays as it is, so that an update can say why it is refused. */
 export function withImagePaths(declared: DeclaredFirmware, absolute: (path: string) => string): DeclaredFirmware {
   const resolved = (one: DeclaredVersion | undefined): DeclaredVersion | undefined =>
-    one?.image && { ...one, image: { ...one.image, file: absolute(one.image.file) } };
+    one?.image && !isUrl(one.image.file) ? { ...one, image: { ...one.image, file: absolute(one.image.file) } } : undefined;
   return { ...declared, ...present({ bios: resolved(declared.bios), bmc: resolved(declared.bmc) }) };
 }

@@ -2,7 +2,7 @@ import { named, type Secret, secret } from "#adapters/values.ts";
 import { createSecrets, minSecretLength, type SiteSecrets } from "#events";
 
 /** `secrets`: the values that a site's functions may read, by name. */
-export const functionSecrets = named(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}$/, secret);
+export const functionSecrets = named(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}$/, secret, "Use up to 63 letters, digits, _, - and .");
 
 interface WithSecrets {
   readonly secrets?: Readonly<Record<string, Secret>> | undefined;

@@ -5,7 +5,17 @@ import { shown } from "#adapters/values.ts";
 import { csvCell, type Row, rawCells, readCsv } from "./csv.ts";
 import { bare, readCell } from "./csv-cells.ts";
 import { type Column, type ColumnNames, columnNamed, folded, outletColumn } from "./csv-columns.ts";
-import { type Columns, firstLine, isComment, isRead, isTotal, type Report, readSheet, type Sheet } from "./csv-header.ts";
+import {
+  type Columns,
+  firstLine,
+  type HeaderOptions,
+  isComment,
+  isRead,
+  isTotal,
+  type Report,
+  readSheet,
+  type Sheet,
+} from "./csv-header.ts";
 import { createRowReader, nameIn, pathOf } from "./csv-rows.ts";
 import { fitsColumns } from "./csv-slipped.ts";
 import { type Document, isRawMap, type Raw } from "./document.ts";
@@ -19,6 +29,11 @@ export interface Table extends Document {
   readonly unread: readonly string[];
 }
 
+/** Chooses the readings of earlier releases, for a file that is valid only with them. */
+export interface Readings extends Pick<HeaderOptions, "skips"> {
+  readonly mayKeepMarker?: () => boolean;
+}
+
 /** Limits the reported problems. A file in the wrong format could have millions. */
 const maxProblems = 200;
 const maxWarnings = 50;
@@ -29,7 +44,12 @@ const maxWarnings = 50;
  *
  * @param written the configuration that names the file
  */
-export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw, mayKeepMarker = (): boolean => true): Table {
+export function readMachinesCsv(
+  file: string,
+  bytes: Uint8Array,
+  written?: Raw,
+  { mayKeepMarker = () => true, skips }: Readings = {},
+): Table {
   const decoded = orFileError(() => decodeText(bytes, "inventory"));
   const text = decoded instanceof FileError ? "" : decoded.text;
   const { at, problems, refuse, warn, warnings } = createReports(file, text);
@@ -37,7 +57,7 @@ export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw, 
 
   const config = isRawMap(written) ? written : {};
   const told = isRawMap(config.columns) ? config.columns : {};
-  const sheet = readSheet(text, told, refuse);
+  const sheet = readSheet(text, told, refuse, { warn, skips });
   const { broken, columns, header, nameAt } = sheet;
   if (broken) refuse(broken.at, "", broken.message, broken.fix);
   else if (!header && problems.length === 0) refuse(0, "", "The file is empty", firstLine);

@@ -5,6 +5,7 @@ import { readJobTemplate } from "#adapters/cluster/kubernetes/checks/template.ts
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { BmcTls } from "#adapters/power/tls.ts";
+import { isUrl } from "#adapters/values.ts";
 import { present } from "#events";
 import { hasTls } from "../wire/api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "./file-access.ts";
@@ -167,8 +168,8 @@ export function namedFiles(config: Config): readonly NamedFile[] {
         flaw: flawOfJob,
       });
     // Its checksum protects an image, so anybody may write it.
-    for (const version of firmware.flatMap((entry) => [entry.bios, entry.bmc]))
-      add(["pools", pool, "firmware"], version?.image?.file, `a firmware image of ${name}`, { writers: () => undefined });
+    for (const file of firmware.flatMap((entry) => [entry.bios, entry.bmc]).flatMap((version) => version?.image?.file ?? []))
+      if (!isUrl(file)) add(["pools", pool, "firmware"], file, `a firmware image of ${name}`, { writers: () => undefined });
     const authority = authorityOf(bmc);
     add(["machines", index, "bmc", "tls", "ca"], authority, `the certificate authority of ${name}'s BMC`, { needed: "start" });
     for (const outlet of mains ?? [])

@@ -5,6 +5,7 @@ import { basename } from "node:path";
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { messageOf, RefusedError } from "#events";
+import { isUrl, shown } from "../../values.ts";
 import type { FirmwareImage } from "./port.ts";
 
 /** An image whose checksum was right when it had this size. */
@@ -25,6 +26,7 @@ const checks = new Map<string, { readonly stamp: string; readonly done: Promise<
 
 /** Reads the whole file, unless it is unchanged since its last check. Throws `LO_FIRMWARE_IMAGE`. */
 export async function checkImage({ file, sha256 }: Omit<CheckedImage, "bytes">): Promise<CheckedImage> {
+  if (isUrl(file)) throw imageError(shown(file), "is a URL", "Download the file, and set image in lightsout.yaml to its path");
   try {
     const found = await stat(file);
     if (!found.isFile()) throw imageError(file, "is not a regular file", "Correct the image's path in lightsout.yaml");
