@@ -6,11 +6,12 @@ import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
 import { decommission, requireDispensable, requireRebuildable } from "./install/steps/decommission.ts";
 import { installMachine, prepareBoot } from "./install/steps/install.ts";
+import { resetMachine } from "./install/steps/reset.ts";
 import { agreeToWipe } from "./install/steps/wipe-question.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 
-/** Wipe a machine and reinstall it as declared. Runs all checks first, and asks for approval of the disks to wipe. */
+/** Wipe a machine and reinstall it as declared, or reset it if it has no BMC. Runs all checks first, and asks for approval of the disks to wipe. */
 export default defineRunbook(
   {
     id: "rebuild",
@@ -52,15 +53,19 @@ export default defineRunbook(
     await step.read("its configuration is right", () => requireRebuildable(machine, ports));
     await requireRebuildJobs(machine, step, ports);
     const found = await agreeToWipe(machine, step, ports);
-    const profile = await prepareBoot(machine, true, step, ports, found.system);
+    const { reset } = found.disks;
+    const way = reset ? { reset } : { profile: await prepareBoot(machine, true, step, ports, found.system) };
     await requireDispensable(machine, found, step, ports);
     const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
     const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;
 
     const bootBefore = await noteBootId(machine, step, ports);
     await restoreIfAsleep(machine, step, ports);
-    const checked = await decommission(machine, { found, profile, snapshot }, step, ports);
-    await installMachine(machine, { is: "off", profile, checked }, found.disks, step, ports);
+    if (way.reset) await resetMachine(machine, { found, reset: way.reset, snapshot }, step, ports);
+    else {
+      const checked = await decommission(machine, { found, profile: way.profile, snapshot }, step, ports);
+      await installMachine(machine, { is: "off", profile: way.profile, checked }, found.disks, step, ports);
+    }
     if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await proveJoined(machine, step, ports, bootBefore);
     await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents: {} }, "rebuild", step, ports);

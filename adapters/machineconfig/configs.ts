@@ -9,7 +9,7 @@ import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
 import { createDuplicates, readVirtualAddresses } from "./duplicates.ts";
-import { effectsOf, sealsToTpm } from "./effects.ts";
+import { effectsOf, needsOfState, sealsToTpm } from "./effects.ts";
 import {
   kubernetesComponents,
   kubernetesImage,
@@ -159,6 +159,7 @@ export function createMachineConfigs(
     },
     effects: effectsOf,
     sealsToTpm,
+    needsOfState,
     redact,
     fingerprint,
     withKubernetes,

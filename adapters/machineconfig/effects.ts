@@ -2,6 +2,7 @@
 import { decodeDocuments } from "./decode.ts";
 import { diffConfig } from "./diff.ts";
 import { at, type Document, identityOf, mainOf, maps, parseDocuments } from "./documents.ts";
+import { ownValuesOf } from "./own-values.ts";
 import type { ConfigEffects, VolumeChange } from "./port.ts";
 import { releaseOf } from "./release.ts";
 import { criCustomization } from "./rules/files.ts";
@@ -127,6 +128,16 @@ const read = (text: string): Documents => decodeDocuments(parseDocuments(text), 
 /** Whether a configuration seals the key of any volume to the TPM. */
 export const sealsToTpm = (config: string): boolean =>
   [...volumesOf(read(config)).values()].some((volume) => maps(at(volume, "encryption", "keys")).some(({ tpm }) => tpm));
+
+/** Implements `needsOfState` of the port. Nobody reaches a machine through an address on a loopback or dummy link. */
+export function needsOfState(config: string): { addresses: string[]; volumes: string[] } {
+  const documents = read(config);
+  const isLocked = (volume: Document): boolean => maps(at(volume, "encryption", "keys")).some(({ lockToState }) => lockToState === true);
+  return {
+    addresses: ownValuesOf(documents).addresses.flatMap(({ address, isVirtual }) => (isVirtual ? [] : address)),
+    volumes: [...volumesOf(documents)].flatMap(([name, volume]) => (isLocked(volume) ? name : [])),
+  };
+}
 
 /** See encrypt.go and format.go in controllers/block/internal/volumes, and `Open` in internal/pkg/encryption. */
 function changeOf(old: Document, next: Document): VolumeChange["change"] | undefined {

@@ -35,6 +35,8 @@ export interface MachineConfigs {
   effects?(wanted: string, running: string, version: string): ConfigEffects;
   /** Whether a configuration seals the key of any volume to the TPM. */
   sealsToTpm?(config: string): boolean;
+  /** What a configuration loses when STATE is wiped: its static addresses, and the volumes with a `lockToState` key. */
+  needsOfState?(config: string): { readonly addresses: readonly string[]; readonly volumes: readonly string[] };
   /** Hides the values of a configuration in a log line. */
   redact?(message: string, config: string): string;
   /** A short hash of what a configuration means, whatever its comments and the order of its keys. */

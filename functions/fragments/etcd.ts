@@ -77,13 +77,24 @@ export const leaveEtcd = (machine: string, member: NonNullable<OwnMember>, ports
   undo: `talosctl -n ${machine} reboot`,
 });
 
-/** Makes another control plane remove the member of a machine that is off and does not answer. */
-export const removeDeadMember = (machine: string, member: NonNullable<OwnMember>, ports: Asking & Pick<Ports, "power" | "os">): Act => ({
+/**
+ * Makes another control plane remove the member of a machine that is off and does not answer. With `staysOn`, the caller checks instead
+ * that the machine's etcd does not serve.
+ */
+export const removeDeadMember = (
+  machine: string,
+  member: NonNullable<OwnMember>,
+  ports: Asking & Pick<Ports, "power" | "os">,
+  { staysOn = false } = {},
+): Act => ({
   machine,
   verb: "etcd-remove-member",
   observe: (signal) => isGone(machine, member, ports, signal),
   async perform(permit) {
-    const [{ from }] = await Promise.all([membersElsewhere(machine, ports, permit.signal), mustBeOff(machine, ports, permit.signal)]);
+    const [{ from }] = await Promise.all([
+      membersElsewhere(machine, ports, permit.signal),
+      staysOn || mustBeOff(machine, ports, permit.signal),
+    ]);
     return (await ports.talos.of(from).etcd.removeMember(permit, { machine, ...member })).answer;
   },
   settle: "60s",

@@ -54,7 +54,11 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   "force-off": ({ machine, ports, signal }) => forceOff(machine, ports).observe(signal),
   "power-off": shutDown,
   "os-shutdown": shutDown,
-  "os-reset": shutDown,
+  async "os-reset"(look) {
+    // A machine without a BMC restarts after its wipe.
+    const { is, seen } = await look.ports.talos.of(look.machine).presence(look.signal);
+    return is === "maintenance" ? { is: "done", seen } : await shutDown(look);
+  },
   "mains-off": outlets("off"),
   "mains-on": outlets("on"),
   "os-reboot": rebooted,

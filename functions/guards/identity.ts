@@ -1,7 +1,17 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity, Powers } from "#adapters/power/port.ts";
-import { type ActIntent, type ActVerb, DeviceError, LightsoutError, switchesOff, UnsupportedError, verdictOfError } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  DeviceError,
+  isEventOf,
+  LightsoutError,
+  rebuildRequested,
+  switchesOff,
+  UnsupportedError,
+  verdictOfError,
+} from "#events";
 import {
   disrupts,
   isNonDisruptive,
@@ -13,6 +23,7 @@ import {
   worksWithoutCluster,
 } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
+import { hasBmcThatCuts } from "../rules/ladder.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 import { wakesOnly } from "../rules/ways.ts";
@@ -22,6 +33,8 @@ import { wakesOnly } from "../rules/ways.ts";
  * identity itself.
  */
 const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgrade", "os-reboot", "service-restart"];
+
+const throughTalos: readonly ActVerb[] = ["etcd-remove-member", "os-reset"];
 
 /** More such acts, for a machine whose outlets show that it is off. */
 const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service", "delete-node"];
@@ -35,6 +48,8 @@ const buttons: readonly ActVerb[] = ["power-off", "force-off", "reset"];
 /** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
 function needsNoBmc(machine: Machine, intent: ActIntent): boolean {
   const { observed, verb } = intent;
+  // Without a BMC, a rebuild identifies the machine through Talos before each of these acts.
+  if (isEventOf(rebuildRequested, intent.event) && !hasBmcThatCuts(machine) && throughTalos.includes(verb)) return true;
   // Unlike a rebuild, a removal needs no BMC after the machine has left etcd.
   if (removes(intent) && verb === "etcd-remove-member" && isCutByOutlets(machine)) return true;
   if (isCutByOutlets(machine)) return !["os-reset", "etcd-remove-member", "boot-once"].includes(verb);

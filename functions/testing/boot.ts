@@ -20,7 +20,7 @@ export interface Surroundings {
   readonly written: (written: Written) => void;
 }
 
-/** A write to the whole of a disk. */
+/** A write to the whole of a disk, or the wipe of its STATE. */
 export interface Written {
   readonly machine: string;
   readonly serial: string;
@@ -67,6 +67,7 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
     const fate = system.faults.badVersions.get(slot.version);
     if (fate === "hangs" || (fate === "needs-kexec" && how === "firmware")) return;
     if (fate !== "crashes") starting.answers(halfMs, slot, system.configuration === undefined ? "maintenance" : "running");
+    if (system.configuration === undefined) system.passingAddress = system.faults.leasedAddress;
     // Only a version that started and then crashed is rolled back, and only once.
     if (fate !== "crashes" || !system.upgradePending) return;
     starting.later(halfMs + 10_000, () => {
@@ -130,6 +131,12 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
 export function install(machine: FakeMachine, configuration: string, around: Surroundings, starting: Starting, booted: FakeSlot): void {
   const { system, did } = machine;
   system.running = booted;
+  // A Talos that is on a disk installs nothing, and goes on to boot (`Install` in v1alpha1_sequencer.go).
+  if (system.slots[system.next]) {
+    Object.assign(system, { configuration, configuredAt: around.timeline.now(), stage: "booting" });
+    starting.answers(loadMs, booted, "running");
+    return;
+  }
   system.stage = "installing";
   const wanted = lineOf(configuration, "disk");
   const disk = system.disks.find((one) => one.serial === wanted || one.wwid === wanted) ?? (wanted ? undefined : system.disks[0]);

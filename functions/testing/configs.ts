@@ -15,6 +15,7 @@ export interface FakeConfigs extends MachineConfigs {
   /**
    * More lines of a machine's configuration. Before Talos 1.14 the key `files` changes only with a reboot. `secret` stands for the secrets of
    * the cluster. `etcd` takes effect only at boot. `badSysctl` and `badModule` name a kernel setting that Talos cannot apply.
+   * `staticAddress` and `lockToState` name the addresses and volumes that depend on STATE.
    */
   readonly patches: Map<string, readonly string[]>;
   /** The configuration as `render` returns it. */
@@ -127,6 +128,10 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       secrets: lineOf(wanted, "secret") === lineOf(running, "secret") ? [] : ["secret"],
     }),
     sealsToTpm: (config) => /\btpm\b/.test(config),
+    needsOfState: (config) => ({
+      addresses: lineOf(config, "staticAddress")?.split(" ") ?? [],
+      volumes: lineOf(config, "lockToState")?.split(" ") ?? [],
+    }),
     effects(wanted, running) {
       const atBoot = bootKeys.filter((key) => lineOf(wanted, key) !== lineOf(running, key));
       const change = lineOf(wanted, "badVolume") === undefined ? "decrypt" : "encrypt";

@@ -88,6 +88,10 @@ export interface TalosFaults {
   installerExit: number;
   /** How long the installer takes. Default 20 s. */
   installMs: number;
+  /** A reset fails to wipe this partition, and goes on with the others. */
+  unwipeable?: string;
+  /** It has no DHCP reservation, and gets this address when it starts from its disk without a configuration. */
+  leasedAddress?: string;
   /** Its API does not answer, although the machine runs. */
   silent: boolean;
   /** It presents a certificate of another cluster. */
@@ -186,6 +190,12 @@ export function slotOf(image: string): FakeSlot | undefined {
   };
   return { version, schematic, ...present(unusual) };
 }
+
+/** The system volumes that a reset may name. From 1.14 on, four more are partitions or directories in EPHEMERAL. */
+export const systemVolumesOf = ({ running }: FakeSystem): readonly string[] => [
+  ...["STATE", "EPHEMERAL"],
+  ...(minorOf(running?.version ?? "") >= 14 ? ["CRI", "KUBELET", "ETCD", "LOG"] : []),
+];
 
 /** The minor version, such as 13 for `v1.13.9`. */
 export const minorOf = (version: string): number => Number(version.split(".")[1] ?? 0);

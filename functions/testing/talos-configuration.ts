@@ -1,7 +1,7 @@
 import type { ApplyMode, ConfigAnswer, Talos } from "#adapters/os/port.ts";
 import { UnsupportedError } from "#events";
 import { differences, lineOf } from "./configs.ts";
-import { minorOf } from "./system.ts";
+import { minorOf, systemVolumesOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
 
 type Calls =
@@ -78,7 +78,7 @@ export function createFakeConfiguration(
     // A plain volume that is to be encrypted stays ready until the next boot, as recorded in `config-effects-1.13`.
     volumes: () =>
       read("volumes", () =>
-        ["STATE", "EPHEMERAL"].map((volume) => ({
+        systemVolumesOf(system).map((volume) => ({
           name: volume,
           isReady: machine.boot.mistakes().badVolume !== volume,
           isEncrypted: false,

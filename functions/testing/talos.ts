@@ -6,7 +6,7 @@ import { lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { createFakeStaticPods } from "./static-pods.ts";
 import { addressesOf, bootErrorsOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
-import type { FakeDisk, FakeSystem } from "./system.ts";
+import { type FakeDisk, type FakeSystem, systemVolumesOf } from "./system.ts";
 import { createFakeConfiguration } from "./talos-configuration.ts";
 import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
@@ -130,14 +130,17 @@ export function createFakeTalos(context: TalosContext): Talos {
       }),
     reset: (permit, { graceful, reboot, wipe }) =>
       act(permit, "os-reset", () => {
-        did.reset += 1;
         const partitions = wipe.what === "partitions";
+        const known = [...systemVolumesOf(system), ...system.disks.flatMap(({ volumes = [] }) => volumes), "META", "EFI", "BOOT", "BIOS"];
+        const unknown = partitions ? wipe.labels.find((label) => !known.includes(label)) : undefined;
+        if (unknown) throw fail("reset", "LO_TALOS_REFUSED", "unknown", `failed to reset: volume "${unknown}" is not located`);
+        did.reset += 1;
         const ending = reboot ? (partitions ? "kexec" : "firmware") : "off";
         return begin("resetting", ending, () => {
           const member = around.etcd.of(name);
           if (graceful && member && around.etcd.quorate()) around.etcd.remove(member, "leave");
           if ("devices" in wipe) machine.violations.push(`${name}: ${wipe.devices.join(", ")} was wiped, which only its owner may do`);
-          if (partitions) forget(wipe.labels);
+          if (partitions) forget(wipe.labels.filter((label) => label !== faults.unwipeable));
           else if (wipe.what !== "user-disks") wipeSystem(machine, around);
         });
       }),
@@ -178,7 +181,11 @@ export function createFakeTalos(context: TalosContext): Talos {
   function forget(labels: readonly string[]): void {
     const hasOwn = system.disks.some(({ volumes }) => volumes?.includes("ETCD"));
     if (labels.includes(hasOwn ? "ETCD" : "EPHEMERAL")) around.etcd.wiped(name);
+    // Talos drops a partition that it has wiped; before 1.12 it leaves it empty (internal/pkg/partition/wipe.go).
+    for (const disk of system.disks) if (disk.volumes) disk.volumes = disk.volumes.filter((label) => !labels.includes(label));
     if (!labels.includes("STATE")) return;
+    const serial = system.disks.find((disk) => disk.system)?.serial;
+    if (serial !== undefined) around.written({ machine: name, serial, what: "wiped" });
     did.wipe += 1;
     system.configuration = undefined;
     system.staged = undefined;

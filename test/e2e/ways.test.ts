@@ -35,6 +35,26 @@ describe.concurrent("machines without a server's BMC", () => {
     await Promise.all(kinds.map(play));
   });
 
+  test("machines without a BMC are reset through Talos, and keep their system", async ({ expect, onTestFinished }) => {
+    const box = { model: "Box", bootMs: 10_000 };
+    const lab = await startLab({
+      ...{ scale, log: { fact: () => undefined, note: () => undefined } },
+      machines: [
+        { ...box, name: "cp", bmc: "none", role: "control-plane" },
+        { ...box, name: "pi", bmc: "none" },
+        { ...box, name: "desktop", bmc: "wol" },
+      ],
+    });
+    onTestFinished(() => lab.close());
+    await healthy(lab);
+    for (const machine of ["pi", "desktop"]) {
+      const { runs } = await lab.lightsout.worker.accept({ type: "rebuild-requested", data: { machine }, ...person });
+      expect((await followAndApprove(runs[0] ?? "", lab)).entries.at(-1), machine).toMatchObject({ status: "ok" });
+      expect(lab.rack.talos(machine).os.storage.writes).toEqual(["wipe EPHEMERAL+STATE"]);
+      expect(lab.rack.host(machine).count).toMatchObject({ off: 0, on: 0 });
+    }
+  });
+
   test("a console on another worker does not keep AMT from fencing, and functions get no console", async (context) => {
     const scene = await startScene(context, { machines: smallRack("amt") });
     const { ports, store, worker } = scene.lightsout;

@@ -116,9 +116,13 @@ describe("a machine that has only a plug", () => {
     expect([sent(), serves(box), (await attention()).join().includes("power it on manually")]).toEqual([acts, drilled, !drilled]);
   });
 
-  test("is not wiped, because a rebuild needs a BMC", async () => {
-    const { order, result, sent } = await startFed({ ...pi, disposable: true }, "drilled");
-    expect([await result(await order("rebuild-requested")), sent()]).toEqual([expect.stringContaining("it has no BMC"), []]);
+  test("is not cut for a rebuild when its Talos is silent", async () => {
+    const { box, order, result, sent } = await startFed({ ...pi, disposable: true }, "drilled");
+    box.system.faults.silent = true;
+    expect([await result(await order("rebuild-requested")), sent()]).toEqual([
+      expect.stringContaining("cannot be rebuilt without a BMC"),
+      [],
+    ]);
   });
 
   test("is listed when its plug does not answer", async () => {

@@ -96,6 +96,7 @@ async function configured(life: Life, text: string): Promise<void> {
   void reopenPort(life).catch(() => undefined);
   if (storage.slots.a || storage.slots.b) {
     storage.config = text;
+    storage.provision();
     return await runServices(life);
   }
   if (os.reading()?.install?.match !== undefined) return await installUnattended(life, text);

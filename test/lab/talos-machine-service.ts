@@ -13,6 +13,7 @@ import { listSysfs } from "./talos-devices.ts";
 import { loadedModules } from "./talos-kernel.ts";
 import { packKubeconfig } from "./talos-kubeconfig.ts";
 import { nameOf, refuse } from "./talos-rules.ts";
+import { promotableVolumes } from "./talos-storage.ts";
 import { pull, pullInto } from "./talos-upgrade.ts";
 
 const partitions = ["EFI", "BIOS", "BOOT", "META", "STATE", "EPHEMERAL"];
@@ -48,10 +49,16 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       const labels = systemPartitionsToWipe.filter(({ wipe }) => wipe).map(({ label }) => label);
       const device = userDisksToWipe.find((path) => !scene.disks.some(({ id }) => path === `/dev/${id}`));
       if (device) refuse(Code.Unknown, `reset user disk failed: device ${device} wasn't found`);
-      const label = labels.find((one) => !partitions.includes(one));
+      const label = labels.find((one) => !partitions.includes(one) && !(scene.minor() >= 14 && promotableVolumes.includes(one)));
+      const nested = labels.find((one) => promotableVolumes.includes(one) && !os.storage.hasPartition(one));
       if (label) {
         const why = `resource VolumeStatuses.block.talos.dev(runtime/${label}@undefined) doesn't exist`;
         refuse(Code.Unknown, `failed to get volume status with label "${label}": ${why}`);
+      }
+      // A directory is wiped only with the partition that holds it (1.14: Reset in v1alpha1_server.go).
+      if (nested && !labels.includes("EPHEMERAL")) {
+        const why = `resides on volume "EPHEMERAL", and therefore "${nested}" cannot be wiped without wiping "EPHEMERAL"`;
+        refuse(Code.Unknown, `failed to reset: volume "${nested}" ${why}`);
       }
       scene.effects.push(`reset mode=${mode} ${labels.join("+") || "all"} ${userDisksToWipe.join("+")}`.trim());
       const work = () => {

@@ -2,6 +2,7 @@ import { stringify } from "yaml";
 import { kernelResources } from "./talos-kernel.ts";
 import type { TalosOs } from "./talos-os.ts";
 import { staticPodResources } from "./talos-static-pods.ts";
+import { promotableVolumes } from "./talos-storage.ts";
 
 export interface LabResource {
   readonly namespace: string;
@@ -87,6 +88,9 @@ export function labResources(scene: {
     ...(os.config === undefined
       ? []
       : [runtime("VolumeStatuses.block", "EPHEMERAL", ephemeral), runtime("VolumeStatuses.block", "STATE", { phase: "ready" })]),
+    ...(os.config !== undefined && minor >= 14 ? promotableVolumes : []).map((id) =>
+      runtime("VolumeStatuses.block", id, { phase: "ready" }),
+    ),
     ...(os.upgradeKeyLoaded ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
     hardware("SystemInformations", "systeminformation", {
       manufacturer: identity.manufacturer,

@@ -48,11 +48,17 @@ export interface TalosStorage {
   /** Begins to write a disk: whatever was on it is gone, and nothing starts from it until `installed`. */
   partition(disk: string): void;
   installed(disk: string, slot: TalosSlot): void;
+  hasPartition(label: string): boolean;
+  /** Creates the partitions that a reset has wiped, as Talos does when it has a configuration again. */
+  provision(): void;
   /** Loses the named partitions, or without names the whole system disk. */
   wipe(labels?: readonly string[]): void;
   /** Loses what lies on disks that are not Talos's, named as `/dev/sdb`. */
   wipeUserDisks(devices: readonly string[]): void;
 }
+
+/** From 1.14 on these are volumes: directories in EPHEMERAL, or partitions (controllers/block/internal/volumes/volumeconfig). */
+export const promotableVolumes: readonly string[] = ["CRI", "KUBELET", "ETCD", "LOG"];
 
 const talosOn = (id: string): NonNullable<LabDisk["signatures"]> => [
   { id, name: "gpt" },
@@ -86,6 +92,7 @@ export function createTalosStorage(options: { disks?: LabDisk[]; slot: TalosSlot
   const put = (id: string, signatures: NonNullable<LabDisk["signatures"]>) => {
     storage.disks = storage.disks.map((disk) => (disk.id === id ? { ...disk, signatures } : disk));
   };
+  let beforeReset: LabDisk[] | undefined;
   const loseEphemeral = () => {
     storage.ephemeral = undefined;
     storage.member = undefined;
@@ -102,7 +109,13 @@ export function createTalosStorage(options: { disks?: LabDisk[]; slot: TalosSlot
     member: undefined,
     certified: slot !== undefined,
     writes: [],
+    hasPartition: (label) => storage.disks.some(({ signatures = [] }) => signatures.some(({ partition }) => partition === label)),
+    provision() {
+      for (const { id, signatures = [] } of beforeReset ?? []) put(id, signatures);
+      beforeReset = undefined;
+    },
     partition(id) {
+      beforeReset = undefined;
       Object.assign(storage, { system: undefined, slots: { a: undefined, b: undefined }, config: undefined, upgradePending: false });
       loseEphemeral();
       put(id, [{ id, name: "gpt" }]);
@@ -120,7 +133,19 @@ export function createTalosStorage(options: { disks?: LabDisk[]; slot: TalosSlot
         put(system, []);
       }
       if (labels.includes("STATE")) storage.config = undefined;
+      const etcdKept = storage.hasPartition("ETCD") && !labels.includes("ETCD") ? storage.member : undefined;
       if (labels.includes("EPHEMERAL")) loseEphemeral();
+      if (labels.includes("EPHEMERAL") || labels.includes("ETCD")) storage.member = etcdKept;
+      // Talos drops a partition that it has wiped; before 1.12 it leaves it empty (internal/pkg/partition/wipe.go).
+      const isWiped = ({ partition = "" }: { readonly partition?: string }) => labels.includes(partition);
+      const touched = storage.disks.filter(({ signatures = [] }) => signatures.some(isWiped));
+      beforeReset ??= touched;
+      const keepsEmpty = /^v1\.(9|10|11)\./.test(storage.slots[storage.next]?.version ?? "");
+      for (const { id, signatures = [] } of touched)
+        put(
+          id,
+          signatures.flatMap((one) => (!isWiped(one) ? one : keepsEmpty ? { ...one, name: "" } : [])),
+        );
     },
     wipeUserDisks(devices) {
       for (const device of devices) {

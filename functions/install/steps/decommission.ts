@@ -4,23 +4,25 @@ import type { Ports } from "../../define.ts";
 import { disarmEarlier } from "../../fragments/arm.ts";
 import { cordonAndDrain, drain, takeOutOfService } from "../../fragments/drain.ts";
 import { cannotReturn, podsSinceDrain } from "../../fragments/drained.ts";
-import { canLeaveEtcd, forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "../../fragments/etcd.ts";
+import { canLeaveEtcd, forfeitLeadership, leaveEtcd, type OwnMember, removeDeadMember, requireNoMember } from "../../fragments/etcd.ts";
 import { forceOff, stayOff } from "../../fragments/power.ts";
-import { orBackInService } from "../../fragments/service.ts";
+import { cordon, orBackInService } from "../../fragments/service.ts";
 import { isOld, type Taken, takeSnapshot } from "../../fragments/snapshot.ts";
-import { onlyIf, prefixed } from "../../fragments/steps.ts";
+import { type Condition, onlyIf, prefixed } from "../../fragments/steps.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { hasBmcThatCuts } from "../../rules/ladder.ts";
 import { spareCapacity } from "../../scaling/rules/placement.ts";
 import { requireAgreed } from "./disks.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireValidConfig } from "./install.ts";
 import { halfInstalled } from "./netboot.ts";
 import { requireKept } from "./rebuilt-system.ts";
+import { requireStillAgreed } from "./reset-plan.ts";
 import { duplicatesOf } from "./settings.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { agreeAgain, lookBeforeWiping, reports, type WipeFacts } from "./wipe-question.ts";
 
-type Wiping = Pick<
+export type Wiping = Pick<
   Ports,
   | "inventory"
   | "power"
@@ -40,7 +42,8 @@ type Wiping = Pick<
 /** Refuses a rebuild with a wrong configuration, or with a role that may not remove the etcd member or reset the machine. */
 export async function requireRebuildable(machine: string, ports: Wiping): Promise<void> {
   await requireValidConfig(machine, ports, await duplicatesOf(machine, ports));
-  const needsAdmin = ports.inventory.machine(machine).role === "control-plane" || ports.netboot.way(machine).by === "media";
+  const facts = ports.inventory.machine(machine);
+  const needsAdmin = facts.role === "control-plane" || !hasBmcThatCuts(facts) || ports.netboot.way(machine).by === "media";
   if (needsAdmin) requireTalosRole("os:admin", `Rebuilding ${machine}`, ports);
 }
 
@@ -68,16 +71,22 @@ async function healthyStorage(machine: string, ports: Wiping, signal: AbortSigna
   });
 }
 
-/**
- * Takes a machine out of service, removes it from etcd and switches it off. A working etcd member leaves by itself. If the machine does not
- * answer or its etcd is broken, its member is removed once the machine is proven off. Returns the check that was last agreed to.
- */
-export async function decommission(
+/** A machine that is cordoned and drained for its wipe. */
+export interface TakenOut {
+  /** What was last agreed to. */
+  readonly again: WipeFacts;
+  readonly member: OwnMember;
+  /** Must hold before each act that takes the machine down. */
+  readonly mayTakeDown: Condition;
+}
+
+/** Cordons and drains a machine, and asks again if it has changed. With a `profile`, a silent machine is started to read its disks. */
+export async function takeOut(
   machine: string,
-  { found, profile, snapshot }: { readonly found: WipeFacts; readonly profile: BootProfile; readonly snapshot: Taken | undefined },
+  { found, profile }: { readonly found: WipeFacts; readonly profile?: BootProfile },
   step: Step,
   ports: Wiping,
-): Promise<Checked> {
+): Promise<TakenOut> {
   const { disks, system } = found;
   let isDrained = found.serves;
   let drains = found.serves ? 1 : 0;
@@ -92,7 +101,7 @@ export async function decommission(
     !step.self.isPlan &&
     (await podsSinceDrain(machine, step, ports, signal)).some((pod) => drains === 1 || cannotReturn(pod));
   const mayTakeDown = async (signal: AbortSignal) => {
-    const read = await requireAgreed(machine, disks, ports, signal);
+    const read = await requireStillAgreed(machine, disks, ports, signal);
     await requireValidConfig(machine, ports);
     if (again.answers) await requireKept(machine, system, ports, signal);
     requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
@@ -103,14 +112,14 @@ export async function decommission(
     throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Repeat the command" });
   };
 
-  const { isCordoned } = await takeOutOfService(machine, step, ports, !found.serves);
+  const { isCordoned } = await (disks.reset ? cordonWithoutBmc : takeOutOfService)(machine, step, ports, !found.serves);
   await disarmEarlier(machine, step, ports);
   const again = await orBackInService(machine, step, ports, async () => {
     await step.read("see that it may still be wiped", () => requireValidConfig(machine, ports));
     return agreeAgain(machine, found, step, ports);
   });
   await drainIfItServes(again);
-  if (disks.unread !== undefined && again.disks.unread !== undefined) {
+  if (profile && disks.unread !== undefined && again.disks.unread !== undefined) {
     await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile, system }, step, ports);
     // Now that it runs, it registers a Node and joins etcd if it can. It must not be switched off in the middle of that.
     const joinsEtcd = again.member === null && ports.inventory.machine(machine).role === "control-plane";
@@ -127,8 +136,26 @@ export async function decommission(
   await drainIfItServes(now);
   // A machine that this run has started may report a moment after its Talos answers. It is cordoned, and was dead until now.
   isDrained ||= !again.answers && now.answers;
+  return { again, member: now.member, mayTakeDown };
+}
 
-  const { member } = now;
+async function cordonWithoutBmc(machine: string, step: Step, ports: Wiping, isDown: boolean): Promise<{ readonly isCordoned: true }> {
+  await (isDown ? cordon : cordonAndDrain)(machine, step, ports);
+  return { isCordoned: true };
+}
+
+/**
+ * Takes a machine out of service, removes it from etcd and switches it off. A working etcd member leaves by itself. If the machine does not
+ * answer or its etcd is broken, its member is removed once the machine is proven off. Returns the check that was last agreed to.
+ */
+export async function decommission(
+  machine: string,
+  { found, profile, snapshot }: { readonly found: WipeFacts; readonly profile: BootProfile; readonly snapshot: Taken | undefined },
+  step: Step,
+  ports: Wiping,
+): Promise<Checked> {
+  const { disks } = found;
+  const { again, mayTakeDown, member } = await takeOut(machine, { found, profile }, step, ports);
   const able = await step.read("see what it can do by itself", (signal) => abilities(machine, ports, signal));
   const staysMember = member !== null && !able.leave;
   const maySwitchOff = async (signal: AbortSignal) => {

@@ -8,6 +8,14 @@ import { initCommand } from "../rules/missing.ts";
 
 type Reading = Pick<Ports, "inventory" | "configs" | "talos">;
 
+/** The reset of a machine without a BMC. */
+export type ResetPlan = {
+  /** The partitions to wipe. Empty for a machine that is in maintenance mode already. */
+  readonly labels: readonly string[];
+  /** The values that this machine reports, and no other machine has. */
+  readonly identity: { readonly uuid?: string; readonly serial?: string };
+};
+
 /** What an installation does to the disks of a machine, as shown to a person. */
 export type DiskPlan = {
   /** Which machine is meant, by the uuid and serial in the inventory. */
@@ -30,6 +38,8 @@ export type DiskPlan = {
   readonly kept?: readonly string[];
   /** Why the disks could not be read. */
   readonly unread?: string;
+  /** Set if only partitions are wiped, and the installed system stays. */
+  readonly reset?: ResetPlan;
 } & { readonly [key: string]: Json | undefined };
 
 /**
@@ -39,16 +49,17 @@ export type DiskPlan = {
  *
  * @param options.at where the machine answers now, if not at its usual address
  * @param options.agreed the plan that a person has agreed to, if there is one
+ * @param options.resetTo the system that a reset keeps. A reset wipes the data of etcd on any disk
  */
 export async function planDisks(
   machine: string,
   ports: Reading,
   signal?: AbortSignal,
-  { agreed, at }: { readonly agreed?: DiskPlan; readonly at?: string | undefined } = {},
+  { agreed, at, resetTo }: { readonly agreed?: DiskPlan; readonly at?: string | undefined; readonly resetTo?: Target } = {},
 ): Promise<DiskPlan> {
   const declared = declaredDisk(machine, ports);
   const { disposable, role } = ports.inventory.machine(machine);
-  const target = { ...ports.configs.declared(machine), ...targetOf(agreed) };
+  const target = { ...ports.configs.declared(machine), ...targetOf(agreed), ...resetTo };
   const meant = {
     machine: identityOf(ports.inventory.machine(machine)),
     declared: nameOf(declared),
@@ -66,7 +77,7 @@ export async function planDisks(
     mustBe(ports.inventory.machine(machine), await reader.system(signal));
     const disks = await reader.disks(signal);
     const judged = judgeDisks(machine, declared, disks);
-    if (role === "control-plane") requireEtcdOn(machine, declared, disks);
+    if (role === "control-plane" && !resetTo && !agreed?.reset) requireEtcdOn(machine, declared, disks);
     return { ...meant, ...judged };
   } catch (error) {
     if (error instanceof RefusedError) throw error;

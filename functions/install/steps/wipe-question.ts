@@ -5,11 +5,12 @@ import type { Ports } from "../../define.ts";
 import { agreedTo, type Question } from "../../fragments/agreed.ts";
 import { findMember, type OwnMember } from "../../fragments/etcd.ts";
 import { savedSleepOf } from "../../fragments/sleeper.ts";
+import { hasBmcThatCuts } from "../../rules/ladder.ts";
 import { beyond } from "../../rules/system-changes.ts";
-import { wakesOnly } from "../../rules/ways.ts";
 import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
 import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
 import { planRebuild, type RebuiltSystem, systemSentences } from "./rebuilt-system.ts";
+import { planReset, resetSentences } from "./reset-plan.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity" | "history">;
 
@@ -62,12 +63,9 @@ export const reports = (node: NodeView | undefined): boolean => node?.ready === 
 
 /** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
 export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<WipeFacts> {
-  if (wakesOnly(ports.inventory.machine(machine)))
-    throw new RefusedError(`${machine} cannot be rebuilt without a BMC that can force it off`, { hint: "Reinstall it by hand" });
-  // If the BMC does not answer, the machine could be taken down but not brought back.
-  await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
-  const declared = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
-  const system = agreed ? undefined : await planRebuild(machine, ports, signal);
+  const resets = agreed ? agreed.reset !== undefined : !hasBmcThatCuts(ports.inventory.machine(machine));
+  const declared = await (resets ? planReset : planReinstall)(machine, ports, signal, agreed);
+  const system = agreed || resets ? undefined : await planRebuild(machine, ports, signal);
   const disks = { ...declared, ...present({ image: system?.target.image, schematic: system?.target.schematic ?? undefined }) };
   const node = await ports.cluster.node(machine, signal);
   const saved = await savedSleepOf(machine, ports);
@@ -76,6 +74,11 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
   const pods = await ports.cluster.pods(machine, signal);
   // People delete the Node of a dead machine.
   const runs = talosVersionIn(node?.osImage || saved?.osImage) ?? (await ports.history.lastVersion?.(machine));
+  const checked = await requireAccepted(machine, disks, ports, signal);
+  if (!agreed && disks.reset?.labels.length && checked.unchecked !== undefined)
+    throw new RefusedError(`${machine} has no BMC, and its Talos did not check its new configuration`, {
+      hint: "Nothing was wiped. Repeat the command when its Talos API responds",
+    });
   return {
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
@@ -85,8 +88,16 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
-    ...(await requireAccepted(machine, disks, ports, signal)),
+    ...checked,
   };
+}
+
+async function planReinstall(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<DiskPlan> {
+  if (!hasBmcThatCuts(ports.inventory.machine(machine)))
+    throw new RefusedError(`${machine} no longer has a BMC that can force it off`, { hint: "Nothing was wiped. Repeat the command" });
+  // If the BMC does not answer, the machine could be taken down but not brought back.
+  await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
+  return agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal);
 }
 
 const lossOf = ({ hostPath, irreplaceable }: PodView) => irreplaceable ?? (hostPath && "local-volume");
@@ -117,19 +128,23 @@ const podsNamed = 8;
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
  * person, the machine would get an older Talos or another system, it has old etcd data, or no machine could check its configuration.
+ * A reset without a BMC always asks.
  */
 async function askToWipe(machine: string, found: WipeFacts, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
   const { disks, member, newer, objection, oldEtcd, pods, system, unchecked } = found;
   const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
   const sentences = [
-    `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
+    ...(disks.reset
+      ? resetSentences(machine, role, disks, ports.configs.declared(machine).version)
+      : [`Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`]),
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
     ...(system ? systemSentences(system) : []),
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
     oldEtcd &&
+      !disks.reset &&
       "It runs with its old etcd data while its disks are read. Decline if it was the only member of that etcd: docs/how-to/restore-etcd.md.",
     member && `Its etcd member ${member.id} will be removed.`,
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
@@ -138,5 +153,5 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
   const changes = system?.changes ?? [];
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }), ...(changes.length > 0 && { changes }) };
   const needed = !disposable || changes.length > 0 || newer !== undefined || oldEtcd === true || unchecked !== undefined;
-  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
+  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed: needed || disks.reset !== undefined });
 }

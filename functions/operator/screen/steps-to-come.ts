@@ -253,7 +253,8 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
-    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`, verb);
+    const isReset = verb === "os-reset" && id === "rebuild" && run.member && !hasBmcThatCuts(run.member.machine);
+    const step = act(`${isReset ? titleOf("wipe its partitions") : actWords[verb]}${isSure ? "" : ", if needed"}`, verb);
     return verb === "taint-out-of-service" ? [look(titleOf("read Off a second time")), step] : [step];
   });
 }
@@ -342,6 +343,7 @@ function lastSteps(run: Run): StepToCome[] {
 function needlessActs({ id, journal, member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
+  if (member && id === "rebuild" && !hasBmcThatCuts(member.machine)) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
   // A revival has tried the restart before it asks.
   if (id === "revive") needless.push("reset-controller");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { checkMachineConfig } from "#adapters/machineconfig/check.ts";
-import { effectsOf } from "#adapters/machineconfig/effects.ts";
+import { effectsOf, needsOfState } from "#adapters/machineconfig/effects.ts";
 import { redact } from "#adapters/machineconfig/redact.ts";
 
 const machine = (keys = "") => `version: v1alpha1\nmachine: {type: worker, ${keys}}\n`;
@@ -74,4 +74,21 @@ test("a log line keeps the names of flags and loses their values", () => {
   expect(redact('invalid argument "hunter2" for "--max-pod", s3cret', config)).toBe(
     'invalid argument "(hidden)" for "--max-pod", (hidden)',
   );
+});
+
+const encrypted = (key: string) => `encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}, {slot: 1, tpm: {}, ${key}}]}`;
+
+test.each([
+  [machine("network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 10.0.0.5}}]}"), [], []],
+  [machine("network: {interfaces: [{interface: lo, addresses: [10.9.9.9/32]}]}"), [], []],
+  [machine("network: {interfaces: [{interface: eth0, addresses: [10.0.0.7/24]}]}"), ["10.0.0.7"], []],
+  [machine("network: {interfaces: [{interface: eth0, vlans: [{vlanId: 7, addresses: ['fd00::7/64']}]}]}"), ["fd00::7"], []],
+  [document("LinkConfig", "name: eth0, addresses: [{address: 10.0.0.7/24}]"), ["10.0.0.7"], []],
+  [document("BondConfig", "name: bond0, links: [eth0], addresses: [{address: 10.0.0.7/24}]"), ["10.0.0.7"], []],
+  [document("UserVolumeConfig", `name: data, ${encrypted("lockToState: false")}`), [], []],
+  [document("UserVolumeConfig", `name: data, ${encrypted("lockToState: true")}`), [], ["u-data"]],
+  [document("RawVolumeConfig", `name: osd, ${encrypted("lockToState: yes")}`), [], ["r-osd"]],
+  [document("VolumeConfig", `name: EPHEMERAL, ${encrypted("lockToState: true")}`), [], ["EPHEMERAL"]],
+])("what depends on STATE in %s", (config, addresses, volumes) => {
+  expect(needsOfState(config)).toEqual({ addresses, volumes });
 });

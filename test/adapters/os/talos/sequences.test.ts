@@ -120,7 +120,8 @@ test("a reset to maintenance mode deletes the configuration and keeps the system
   await rig.machine.reset(rig.permit("os-reset"), { graceful: true, reboot: true, wipe });
   await until(async () => expect((await rig.machine.presence()).is).toBe("maintenance"));
   expect(await rig.machine.maintenance.version()).toMatchObject({ tag: "v1.13.9" });
-  expect((await rig.machine.maintenance.disks())[0]?.system).toBe(true);
+  const [disk] = await rig.machine.maintenance.disks();
+  expect([disk?.system, disk?.signatures.flatMap(({ label }) => label ?? [])]).toEqual([true, ["EFI", "META"]]);
 });
 
 describe("the stream of events", () => {
