@@ -18,7 +18,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "install",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],

@@ -78,7 +78,7 @@ function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report, { sk
       const [wrong, section] = [misspelling(given), insteadOfSection(given)];
       // What only resembles a key that earlier releases did not read must still load.
       const doubtful = wrong ?? misspelling(given, { withNewKeys: true });
-      if (wrong) report(refuse, section ? "does not fit into a cell" : "is not a known key", section ?? wrong);
+      if (wrong) report(refuse, "is not a known key", wrong);
       else if (section) report(warn, "does not fit into a cell, so its column is not read", section);
       else if (doubtful) report(warn, "is not a known key, so its column is not read", doubtful);
       return "unread";
