@@ -96,9 +96,12 @@ export function columnNamed(name: string): Column | undefined {
   const { entryKeys, ...map } = found;
   const key = name.slice(map.name.length + 1);
   // The name of an entry may have dots too.
-  const inner = entryKeys?.find((one) => key.toLowerCase().endsWith(`.${one.name.toLowerCase()}`));
+  const words = key.split(".");
+  const inner = entryKeys?.find(
+    ({ name, path }) => words.length > path.length && folded(words.slice(-path.length).join()) === folded(name),
+  );
   if (!inner) return { ...map, name: `${map.name}.${key}`, path: [...map.path, key], kind: "entry", rank: 0 };
-  const entry = key.slice(0, -inner.name.length - 1);
+  const entry = words.slice(0, -inner.path.length).join(".").toLowerCase();
   return { name: `${map.name}.${entry}.${inner.name}`, path: [...map.path, entry, ...inner.path], kind: inner.kind, rank: 0 };
 }
 

@@ -54,7 +54,7 @@ test("columns of firmware, GPU faults, checks and schematics mean what they mean
     "firmware.settings.Hyper-Threading[ALL]": "Disable",
     "gpuFaults.wait": "1h",
     gpuFaults: "reboot",
-    "checks.db.v2.objects.apiVersion": "v1",
+    "Checks.DB.v2.Objects.Api Version": "v1",
     "checks.db.v2.objects.kind": "Pod",
     "checks.db.v2.condition": "true",
     "checks.db.v2.when": "before after",

@@ -105,8 +105,11 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   const { api, approve, cluster } = await account(["rbac.yaml", "rbac-approve.yaml", "rbac-scale.yaml"]);
   api.addPod({ name: "web", node: "w1", owner: "ReplicaSet" });
   api.addPod({ name: "data", node: "w1", owner: "StatefulSet", volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] });
-  // Engines are only asked for where there are volumes.
-  api.intercept(({ path }) => (path.startsWith("/apis/longhorn.io/") ? { code: 200, body: { items: [] } } : undefined));
+  // Engines are only asked for where there are volumes, and shards where a volume has some.
+  const volume = { metadata: { name: "v" }, spec: { dataLayout: { type: "sharded" } }, status: { state: "detached" } };
+  const itemsAt = (path: string) =>
+    path.includes("/volumes") ? [volume] : path.includes("/shards") ? [{ spec: { shardGroupName: "v" } }] : [];
+  api.intercept(({ path }) => (path.startsWith("/apis/longhorn.io/") ? { code: 200, body: { items: itemsAt(path) } } : undefined));
   const by = { run: "r1", inherited: [] };
   const stop = await cluster.watch(() => undefined);
   await cluster.services?.();
