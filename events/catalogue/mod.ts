@@ -3,10 +3,12 @@ export { baselineAccepted } from "./baseline.ts";
 export {
   bootstrapRequested,
   coldStartRequested,
+  controlPlaneLost,
   etcdBootstrapRequested,
   etcdRestoreRequested,
   etcdSnapshotRequested,
   etcdSnapshotTaken,
+  quorumLost,
 } from "./cluster.ts";
 export { gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu.ts";
 export {
@@ -23,6 +25,7 @@ export {
 } from "./machine.ts";
 export {
   clusterSeen,
+  fencedNodeBooted,
   nodeLost,
   nodeLostBefore,
   nodeReady,

@@ -5,7 +5,9 @@ import {
   bmcRestartRequested,
   builtinTypeOf,
   configApplyRequested,
+  controlPlaneLost,
   type FunctionSpec,
+  fencedNodeBooted,
   functionsIn,
   isBuiltinThat,
   isRecovery,
@@ -42,6 +44,10 @@ export const isEmitted = ({ event }: Pick<ActIntent, "event">): boolean => event
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
 
+/** Whether the function recovers a control plane while etcd has no quorum. A site's further function on that event does not count. */
+export const restoresQuorum = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean =>
+  on === controlPlaneLost && own !== "added";
+
 /** Whether a person has requested or approved this recovery. The same event from a function or a program overrides no guard. */
 export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.on === recoveryRequested && !isUnattended(intent);
@@ -50,9 +56,12 @@ export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">)
 export const isAutomatic = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.recovery || (isUnattended(intent) && (recovers(intent) || isBuiltinThat(isRepair, intent.function.on)));
 
-/** Whether the function finishes a recovery that timed out. A site's function that may do more on this event does not count. */
+/** Whether the function finishes a recovery that has ended. A site's function that may do more on this event does not count. */
 export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
   on === nodeReturnedLate && acts.every((verb) => verb === "settle-node");
+
+/** Whether the function only removes the taint of a fence that is over. That leaves the machine and its cordon as they are. */
+export const liftsTaint = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean => on === fencedNodeBooted && !own;
 
 /** Whether the function revives a silent BMC on a person's order. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;
@@ -96,7 +105,8 @@ export const isConfirmedCorrection = (intent: ActIntent): boolean =>
   intent.function.on === configApplyRequested && isNameConfirmed(intent) && (isCorrection(intent) || intent.step.startsWith(restorePrefix));
 
 /** Whether guards do not need an answer of the cluster's API. The machine may be why the API is down. */
-export const worksWithoutCluster = (intent: ActIntent): boolean => isHardOrder(intent) || isConfirmedCorrection(intent);
+export const worksWithoutCluster = (intent: ActIntent): boolean =>
+  isHardOrder(intent) || isConfirmedCorrection(intent) || restoresQuorum(intent);
 
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
 export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>

@@ -2,6 +2,7 @@ import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
 import { onBadDays } from "./bad-days.ts";
 import { whenRefused } from "./budgets.ts";
+import { cancellations } from "./cancellations.ts";
 import { onDemand } from "./demand.ts";
 import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
@@ -19,6 +20,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { againstProof } from "./proof.ts";
+import { withoutQuorum } from "./quorum-loss.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -38,6 +40,11 @@ export interface Happening {
   readonly lasts: number;
   /** A random number that selects a variant, such as which run is cancelled or after how many calls a process dies. */
   readonly nth: number;
+  /**
+   * For written histories: `at` counts from the first line of the story that matches. A request that has passed its gate has the cue
+   * "<verb> is on its way to <machine>".
+   */
+  readonly cue?: RegExp;
 }
 
 /** A kind of happening. */
@@ -63,6 +70,8 @@ const kinds = {
   ...inGpus,
   ...atTheConsole,
   ...byThemselves,
+  ...cancellations,
+  ...withoutQuorum,
   ...forFastPaths,
   ...inSickness,
   ...onBadDays,

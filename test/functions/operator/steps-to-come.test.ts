@@ -6,6 +6,7 @@ import { awaitsForceOff, hungPrefix, isOfWake, mayForceSteps, sawReady, snapshot
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
 import { database, load } from "../checks.ts";
+import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outage.ts";
 import { approvedChildRuns, bios, equip } from "../firmware/site.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
@@ -72,6 +73,9 @@ const stories: Record<string, readonly Story[]> = {
     { box: { firmware: [{ bios }] }, prepare: ({ ports, world }) => Object.assign(ports.childRuns, approvedChildRuns(equip(world))) },
   ],
   "late-return": [{ data: { recovery: "earlier", bootBefore: "earlier", systemBefore: null } }],
+  untaint: [{ data: { bootBefore: "earlier" } }],
+  "control-plane-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: lostControlPlane(machine) }],
+  "quorum-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: { ...noMachine, ...lostQuorum(machine) } }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },
@@ -86,7 +90,7 @@ const stories: Record<string, readonly Story[]> = {
   "gpu-dismiss": [{ box: withGpus, prepare: failGpu }],
   "reboot-request": [{ watch: true, box: withGpus, prepare: (rig) => Object.assign(boxOf(rig).node.labels, { [label]: "requested" }) }],
   "power-on": [{ prepare: after("power-off") }, asleep],
-  "power-off": [{}, { data: { hard: true } }],
+  "power-off": [{}, { data: { hard: true } }, { data: { fence: true } }],
   "power-cycle": [{}, { data: { hard: true } }, { box: { withoutBmc: true, outlets: 1 } }],
   "machine-reboot": [{}],
   drill: [{ data: { now: true } }, { data: { now: true }, ...asleep }],
@@ -173,6 +177,7 @@ const ofChild: Record<string, RegExp> = {
   "firmware-update": /^Drain each machine, change/,
   "component-upgrade": /^Change the version/,
   recover: /^Recover each/,
+  "control-plane-lost": /^Power-cycle each control plane/,
   "power-on": /^Power on each machine/,
   install: /^Install Talos on/,
   "etcd-bootstrap": /^Start etcd/,

@@ -16,6 +16,15 @@ test.each([24, 27, 30, 33, 36])(
   },
 );
 
+test.each([34, 38])("a machine that starts by itself during the detach, %i s after its power loss, serves again", async (seconds) => {
+  const { box, cuts, pass, rig } = await fastSite({ post: 60 });
+  box.press("off");
+  box.press("on", seconds * 1000);
+  await pass(300);
+  expect([cuts(), box.did.taint, box.node.taintedAt, box.node.unschedulable]).toEqual([0, 1, undefined, false]);
+  expect((await rig.runtime.ledger.of(name)).quarantine).toBeUndefined();
+});
+
 test.each([28, 30, 32])("a kubelet that returns after %i s, just before the taint, keeps its pods", async (seconds) => {
   const { box, pass, rig } = await fastSite();
   box.bmc.reads = off;
@@ -118,6 +127,37 @@ test("the storm rule counts a lease that is only late", async () => {
   box.isolate();
   await pass(40);
   rig.world.machine("gpu-03").isolate();
+  await pass(200);
+  expect(cuts()).toBe(0);
+});
+
+test("a machine that has answered since its last lease gets its patience", async () => {
+  const { box, cuts, pass } = await fastSite();
+  box.sickness.begin("dead-kubelet");
+  await pass(30);
+  box.hang();
+  await pass(200);
+  expect(cuts()).toBe(0);
+});
+
+test("no lease is late while no other lease is renewed", async () => {
+  const { box, pass, rig } = await fastSite();
+  // A suspect keeps the controller from resting.
+  box.isolate();
+  await pass(20);
+  for (const other of rig.world.machines()) other.isolate();
+  await pass(25);
+  expect(rig.ports.history.evidence?.late).toEqual(new Set([name]));
+});
+
+test("a signal that was last read in an earlier boot proves no hang", async () => {
+  const { box, cuts, pass, rig } = await fastSite();
+  box.hang();
+  await pass(12);
+  await rig.ports.history.evidence?.change(name, ({ baseline, ...record }) => ({
+    ...record,
+    ...(baseline && { baseline: { ...baseline, bootId: "an earlier boot" } }),
+  }));
   await pass(200);
   expect(cuts()).toBe(0);
 });
