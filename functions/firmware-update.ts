@@ -3,6 +3,7 @@ import { changeText } from "./firmware/rules/change.ts";
 import { applyImage, applySettings } from "./firmware/steps/apply.ts";
 import { readApprovedChange, requireSameChange } from "./firmware/steps/plan.ts";
 import { drillAgain, isDrillOutdated } from "./firmware/steps/power-cycle.ts";
+import { keepingSettings } from "./firmware/steps/side-effects.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { takingDown } from "./fragments/bring-back.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
@@ -53,8 +54,10 @@ export default defineRunbook(
     await clearNextStart(machine, step, ports);
     await orBackInService(machine, step, ports, () => requireSameChange(machine, change, step, ports));
 
-    for (const update of change.updates) await applyImage(machine, update, change, step, ports);
-    await applySettings(machine, change, step, ports);
+    const flash = async (): Promise<void> => {
+      for (const update of change.updates) await applyImage(machine, update, change, step, ports);
+    };
+    await keepingSettings(machine, change, { flash, restore: () => applySettings(machine, change, step, ports) }, step, ports);
     if (change.updates.length > 0 || (await isDrillOutdated(machine, step, ports))) await drillAgain(machine, step, ports);
     await returnChecked(proof, "after", step, ports);
     await step.emit("check it for drift", driftCheckRequested, { machine });

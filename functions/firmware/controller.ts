@@ -58,7 +58,7 @@ export function firmwareController(
           // Another instance may still have this machine in its inventory.
           if (!hasBmc(machine)) return share.isAgreed ? flashes.change(machine, () => ({ machine })) : undefined;
           await flashes.change(machine, (record) =>
-            record.boot && record.boot.since < seenAt ? afterNode(record, nodeOf.get(machine), seenAt) : record,
+            (record.boot?.since ?? 0) < seenAt ? afterNode(record, nodeOf.get(machine), seenAt) : record,
           );
           // The reading updates the record. The power controller reports a BMC that does not answer.
           await answerOrReason(() => power.of(machine, "to-show").activity(signal));

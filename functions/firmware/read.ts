@@ -1,5 +1,5 @@
 import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
-import type { BiosSettings, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
+import type { BiosSettings, BiosState, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
 import { present, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import {
@@ -48,13 +48,11 @@ export async function compareFirmware(machine: string, { inventory, power }: Rea
 }
 
 /** The current and the pending BIOS settings. Both are empty if the BMC shows none. */
-export async function readBios(
-  firmware: Firmware | undefined,
-  signal: AbortSignal,
-): Promise<Record<"attributes" | "pending", BiosSettings>> {
-  const state = await firmware?.bios(signal).catch((error: unknown) => {
-    if (error instanceof UnsupportedError) return undefined;
-    throw error;
-  });
-  return state ?? { attributes: {}, pending: {} };
+export async function readBios(firmware: Firmware | undefined, signal: AbortSignal): Promise<Omit<BiosState, "messages">> {
+  const state = await firmware?.bios(signal).catch(ignoreUnsupported);
+  return state ?? { attributes: {}, pending: {}, isPendingUnknown: true };
+}
+
+export function ignoreUnsupported(error: unknown): undefined {
+  if (!(error instanceof UnsupportedError)) throw error;
 }

@@ -1,5 +1,5 @@
 import type { Powers } from "#adapters/power/port.ts";
-import { type EventStore, isSameJson, machineRecord } from "#events";
+import { type EventStore, isSameJson, machineRecord, present } from "#events";
 import { afterReading, type FlashRecord } from "./rules/flash.ts";
 
 export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
@@ -23,9 +23,9 @@ export interface Flashes {
 export function createFlashes(store: Pick<EventStore, "kv">, now: () => number): Flashes {
   const change: Flashes["change"] = async (machine, next) => {
     await flashRecord.change(store, machine, (known = { machine }) => {
-      const { boot, running, staged } = next(known);
-      if (!boot && !running && !staged) return null;
-      const record = { machine, ...(running && { running }), ...(staged && { staged }), ...(boot && { boot }) };
+      const { abandoned, boot, running, staged } = next(known);
+      if (!abandoned && !boot && !running && !staged) return null;
+      const record = { machine, ...present({ running, staged, boot, abandoned }) };
       return isSameJson(record, known) ? undefined : record;
     });
   };

@@ -17,10 +17,10 @@ import {
 import type { Ports } from "../define.ts";
 import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
-import { changesFirmware } from "../firmware/rules/journal.ts";
+import { changesFirmware, leftForNextBoot } from "../firmware/rules/journal.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import { type Answer, allow, ask, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
@@ -44,10 +44,17 @@ const startsFlash = ({ function: { acts }, verb }: ActIntent): boolean =>
 const concerns = (intent: ActIntent): boolean =>
   intent.observed.is !== "done" && (interrupts(intent.verb) || (intent.first && preparesStop(intent)));
 
+/** Whether the act leads to a boot that no person has requested. A recovery counts even on request, because it promises only a restart. */
+const bootsUnasked = (intent: ActIntent): boolean =>
+  intent.observed.is !== "done" &&
+  (recovers(intent) || byOperator(intent) === undefined) &&
+  !intent.function.acts.includes("flash") &&
+  (startsBoot.includes(intent.verb) || (switchesOff(intent.verb) && intent.function.aim === "on"));
+
 /**
  * Blocks shutdowns, resets, power-offs and BMC restarts during a firmware flash, or during the boot that applies a staged update. An
  * operator's request is refused unless `--interrupt-flash` names the flash. Other runs wait. A BMC that cannot report updates blocks only
- * while a flash that Lightsout started or saw is unfinished.
+ * while a flash that Lightsout started or saw is unfinished. An automatic restart that would apply a cancelled update needs approval.
  */
 export function firmwareGuard(
   { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
@@ -74,7 +81,7 @@ export function firmwareGuard(
 
   const recordOf = async (machine: string, activity?: Activity): Promise<FlashRecord> => {
     const stored = await flashes.of(machine);
-    const record = stored.boot ? afterNode(stored, await nodeOf(machine), clock.now()) : stored;
+    const record = stored.boot || stored.abandoned ? afterNode(stored, await nodeOf(machine), clock.now()) : stored;
     return activity ? afterReading(record, activity, clock.now()) : record;
   };
 
@@ -90,25 +97,43 @@ export function firmwareGuard(
     if (!hasActed(entries.filter((entry) => "step" in entry && entry.step === running?.name))) await flashes.finish(machine, run);
   };
 
+  /** Records what an update leaves behind. A flash that nobody has confirmed stays protected for the usual time from now. */
+  const noteLeftovers = async (machine: string, run: string, entries: readonly Entry[]): Promise<void> => {
+    const name = leftForNextBoot(entries);
+    const bootId = name && (await nodeOf(machine))?.bootID;
+    await flashes.change(machine, ({ abandoned, running, ...record }) => ({
+      ...record,
+      running: running?.run === run && running.isAsked ? { name: running.name, run, since: clock.now() } : running,
+      abandoned: name === undefined ? abandoned : { name, ...(bootId && { bootId }) },
+    }));
+  };
+
   return {
     name: "firmware",
-    concerns,
+    concerns: (intent) => concerns(intent) || bootsUnasked(intent),
     async check(intent) {
       const { machine, observed, planned, verb } = intent;
       // An update may have been staged while the machine was off.
       if (verb === "power-on" && observed.is !== "done" && !planned && !intent.hasCut) await read(intent);
-      if (!concerns(intent)) return allow("this action cannot interrupt a flash");
+      if (!concerns(intent)) {
+        const record = bootsUnasked(intent) ? await recordOf(machine) : undefined;
+        if (!record?.abandoned) return allow("this action cannot interrupt a flash");
+        // Some BMCs flash a BIOS only while the machine is off.
+        return record.running ? wait(flashText(record)) : askIfAbandoned(intent, record, allow("no update is staged"));
+      }
       // Lists read no device. The plan of a revival has just waited for the BMC, and in a recovery the guard `lost` has just read it.
       const usesRecord =
         isPreflight(intent) || (planned && revives(intent)) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
-      return judge(intent, await recordOf(machine, usesRecord ? undefined : await read(intent)));
+      const record = await recordOf(machine, usesRecord ? undefined : await read(intent));
+      return askIfAbandoned(intent, record, judge(intent, record));
     },
     async atGate(intent) {
       const { machine, verb } = intent;
       if (!interrupts(verb) && !startsBoot.includes(verb)) return allow("this action cannot interrupt a flash");
       const record = await recordOf(machine);
       const answer = interrupts(verb) ? judge(intent, record) : allow("this action cannot interrupt a flash");
-      if (answer.says === "allow" && startsBoot.includes(verb) && record.staged !== undefined) await protectBoot(intent, record.staged);
+      const applied = record.staged ?? record.abandoned?.name;
+      if (answer.says === "allow" && startsBoot.includes(verb) && applied !== undefined) await protectBoot(intent, applied);
       if (answer.says === "allow" && startsFlash(intent)) await flashes.start(machine, { name: intent.step, run: intent.run });
       return answer;
     },
@@ -119,16 +144,25 @@ export function firmwareGuard(
     /** Forgets a flash that a person has interrupted. Otherwise a BMC that stays silent would block its machine for ever. */
     async ended({ machine, run }, entries) {
       const [start] = entries;
-      if (start?.is === "started" && isEventOf(firmwareUpdateRequested, start.event)) await forgetUnsent(machine, run, entries);
+      if (start?.is === "started" && isEventOf(firmwareUpdateRequested, start.event)) {
+        await forgetUnsent(machine, run, entries);
+        await noteLeftovers(machine, run, entries);
+      }
       const name = start?.is === "started" ? confirmedIn(start.event) : undefined;
       const stop = name && entries.find((entry) => entry.is === "intent" && stopsOrRestarts(entry.verb));
       if (!stop || !entries.some((entry) => entry.is === "outcome" && entry.result === "done" && entry.at >= stop.at)) return;
       await flashes.change(machine, (record) => {
         const flash = flashOf(record);
-        return flash && flash.name === name && flash.since <= stop.at ? { machine, staged: record.staged } : record;
+        return flash && flash.name === name && flash.since <= stop.at ? { ...record, running: undefined, boot: undefined } : record;
       });
     },
   };
+}
+
+function askIfAbandoned(intent: ActIntent, { abandoned }: FlashRecord, otherwise: Answer): Answer {
+  if (otherwise.says !== "allow" || !abandoned || !bootsUnasked(intent)) return otherwise;
+  const reason = `"${abandoned.name}" was stopped before it was applied, and the next boot may apply it. The machine would then return to service without a check of its firmware and BIOS settings`;
+  return { ...ask(reason), about: [abandoned.name] };
 }
 
 function judge(intent: ActIntent, record: FlashRecord): Answer {

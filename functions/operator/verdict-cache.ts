@@ -90,7 +90,7 @@ export function createVerdictCache<Answer extends Judged = Judged>(): VerdictCac
     if (version !== current.version) current = { version, entries: new Map() };
     const { entries } = current;
     const { attested } = activeSettings(settings, clock.now(), clock);
-    const flashing = new Set(flashRecord.allIn(seen).flatMap((record) => (flashOf(record) ? record.machine : [])));
+    const flashing = new Set(flashRecord.allIn(seen).flatMap((record) => (flashOf(record) || record.abandoned ? record.machine : [])));
 
     return async (facts, judge) => {
       const { machine, node } = facts;

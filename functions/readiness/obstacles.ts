@@ -32,6 +32,7 @@ export function createObstacles(look: FleetView): (machine: string, objection: O
     if (guard === "identity") return { says, key: says === "ask" ? "identity-unverified" : guard, reason };
     if (guard === "trust" && says === "ask" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
       return { says, key: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };
+    if (guard === "firmware" && says === "ask") return { says, key: "firmware/abandoned", reason };
     if (guard === "firmware") return { says, key: guard, reason, since: flashOf(flashRecord.in(seen, machine) ?? { machine })?.since };
     if (guard !== "quorum") return { says, key: isReasonKey(code) ? code : { unclassified: code }, reason };
     if (says !== "wait") return { says, key: says === "refuse" ? "role" : "no-etcd-access", reason };

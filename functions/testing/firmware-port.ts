@@ -67,8 +67,11 @@ export function createFakeFirmwarePort(machine: FakeMachine, bmc: FakeBmc, clock
         // A BMC that restarts forgets its tasks.
         if (component === "bmc") firmware.tasks = [];
         if (fault === "no-effect") return;
-        if (component === "bios") firmware.bios = version;
-        else machine.bmc.identity = { ...machine.bmc.identity, firmware: version };
+        if (component === "bmc") machine.bmc.identity = { ...machine.bmc.identity, firmware: version };
+        else {
+          Object.assign(firmware.attributes, firmware.attributesOfNewBios);
+          firmware.bios = version;
+        }
       });
     };
     show("running");

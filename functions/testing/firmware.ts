@@ -7,6 +7,8 @@ export interface FakeFirmware {
   attributes: Record<string, BiosValue>;
   /** The values that a setting accepts. Any other accepts all values of its type. */
   readonly registry: Record<string, readonly BiosValue[]>;
+  /** The attributes that a new BIOS resets or adds. */
+  attributesOfNewBios?: Record<string, BiosValue>;
   pending: Record<string, BiosValue>;
   tasks: FirmwareTask[];
   /** The version in each image, by its checksum. */

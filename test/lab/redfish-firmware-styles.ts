@@ -7,6 +7,8 @@ export interface FirmwareStyle {
   readonly maxImageBytes?: number;
   /** `job`: a Dell job with its task, named in Location. `task`: a task in the body too. `state`: only the state of the UpdateService. */
   readonly tracking: "job" | "task" | "state";
+  /** The task completes at once, and a job of the JobService does the flash. */
+  readonly handsOver?: true;
   readonly taskNames?: Readonly<Record<FirmwareComponent, string>>;
   /** The end of the target that an update must name. */
   readonly targets?: Readonly<Record<FirmwareComponent, string>>;
@@ -55,12 +57,14 @@ const styles: Readonly<Record<string, FirmwareStyle>> = {
     simpleUpdate: true,
     maxImageBytes: 250_000_000,
     tracking: "task",
+    handsOver: true,
     needsReset: true,
     settingsId: "Pending",
     listsOnReset: true,
     settingsHoldAll: true,
     sriov: "DevicesandIOPorts_SRIOV",
   },
+  OpenBmc: { ...bmcweb, targets: { bios: "/FirmwareInventory/BIOS", bmc: "/Managers/bmc" } },
   Ami: { simpleUpdate: true, tracking: "task", settingsId: "SD", settingsHoldAll: true, sriov: "SRIOVEnable" },
 };
 

@@ -61,11 +61,13 @@ export function addMembers(docs: Documents, collection: string, members: readonl
 /** iDRAC9 5.00 deletes a finished task after this long. Its job stays. */
 const taskKeptMs = 10 * 60_000;
 
-export function createLabJobs({ tracking }: FirmwareStyle, paths: Paths, clock: Clock): LabJobs {
+export function createLabJobs({ handsOver, tracking }: FirmwareStyle, paths: Paths, clock: Clock): LabJobs {
   const all: LabJob[] = [];
   const taskPath = ({ id }: LabJob): string => paths.at("TaskService", "Tasks", id);
   const monitorPath = ({ id }: LabJob): string => paths.at("TaskService", "TaskMonitors", id);
   const percentOf = ({ endedAt, phase }: LabJob): number => (endedAt !== undefined ? 100 : phase === "running" ? 50 : 0);
+  const isHandedOver = ({ type }: LabJob): boolean => handsOver === true && type === "FirmwareUpdate";
+  const serviceJobId = ({ id }: LabJob): string => `JobR${id}-Update`;
   const jobDocument = (job: LabJob): Document => ({
     Id: job.id,
     Name: job.name,
@@ -88,6 +90,19 @@ export function createLabJobs({ tracking }: FirmwareStyle, paths: Paths, clock: 
     StartTime: new Date(job.startedAt).toISOString(),
     Messages: [{ Message: phases[job.phase].message, MessageId: phases[job.phase].id }],
     ...(tracking === "job" ? { Oem: { Dell: jobDocument(job) } } : { Payload: { TargetUri: job.uri }, TaskMonitor: monitorPath(job) }),
+    ...(isHandedOver(job) && {
+      TaskState: "Completed",
+      TaskStatus: "OK",
+      Payload: undefined,
+      Messages: [{ MessageId: "Update.1.0.OperationTransitionedToJob", MessageArgs: [paths.at("JobService", "Jobs", serviceJobId(job))] }],
+    }),
+  });
+  const serviceJobDocument = (job: LabJob): Document => ({
+    Id: serviceJobId(job),
+    Name: serviceJobId(job),
+    JobState: phases[job.phase].task,
+    JobStatus: phases[job.phase].job === "Failed" ? "Critical" : "OK",
+    PercentComplete: percentOf(job),
   });
 
   return {
@@ -117,6 +132,11 @@ export function createLabJobs({ tracking }: FirmwareStyle, paths: Paths, clock: 
       }
       const kept = all.filter(({ endedAt }) => tracking === "task" || endedAt === undefined || clock.now() - endedAt < taskKeptMs);
       addMembers(docs, paths.at("TaskService", "Tasks"), kept.map(taskDocument));
+      if (handsOver) {
+        extend(docs, paths.root, { JobService: { "@odata.id": paths.at("JobService") } });
+        extend(docs, paths.at("JobService"), { Jobs: { "@odata.id": paths.at("JobService", "Jobs") } });
+        addMembers(docs, paths.at("JobService", "Jobs"), all.filter(isHandedOver).map(serviceJobDocument));
+      }
       if (tracking !== "job") return;
       const jobs = `${paths.manager}/Oem/Dell/Jobs`;
       extend(docs, paths.manager, { Links: { Oem: { Dell: { Jobs: { "@odata.id": jobs } } } } });

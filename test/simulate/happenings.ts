@@ -7,6 +7,7 @@ import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
 import { inFaultyBmcs } from "./faulty-bmcs.ts";
 import { inFaultyFunctions } from "./faulty-functions.ts";
+import { inFirmware } from "./firmware.ts";
 import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
@@ -19,6 +20,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { againstProof } from "./proof.ts";
+import { inRemovals } from "./removals.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -75,6 +77,8 @@ const kinds = {
   ...bySensors,
   ...inFaultyFunctions,
   ...inFaultyBmcs,
+  ...inFirmware,
+  ...inRemovals,
 };
 export type What = keyof typeof kinds;
 

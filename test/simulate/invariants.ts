@@ -361,7 +361,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   },
 
   "no act of ours takes etcd's majority, or harms what it touches"(_, __, { world }) {
-    return world.violations()[0];
+    // The fakes also record flashes that a fault or a person cuts. `noOwnFlashIsCut` judges Lightsout's requests.
+    return world.violations().find((what) => !what.endsWith("during a firmware flash"));
   },
 };
 

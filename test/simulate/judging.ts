@@ -113,7 +113,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     if (judging.judgeAllClear) wrong(allClearIsTrue, await judging.judgeAllClear());
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
-      /^(drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",
+      /^(drift|firmware-drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",
     );
     const shown: Shown = {
       runs: await allRuns(),

@@ -199,6 +199,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "rebuild-requested": "on",
     "install-requested": "on",
     "power-off-requested": "off",
+    "removal-requested": "off",
     "upgrade-requested": undefined,
     "recovery-requested": undefined,
     "revive-requested": undefined,

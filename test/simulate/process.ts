@@ -38,6 +38,7 @@ import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/controller.ts";
 import { alertmanager } from "./alerts.ts";
+import { withFirmware } from "./firmware.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, plainPoolsYaml, poolYaml } from "./pool.ts";
@@ -72,6 +73,7 @@ type Shape = {
   readonly repair?: Repairs;
   readonly checks?: boolean;
   readonly fastPaths?: boolean;
+  readonly firmware?: boolean;
 };
 
 const known = new Map<string, Config>();
@@ -86,7 +88,8 @@ export function configOf(site: Shape, changes = 0): Config {
   const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
-  return site.fastPaths ? withCutRestarting(config) : config;
+  const declared = site.firmware ? withFirmware(config) : config;
+  return site.fastPaths ? withCutRestarting(declared) : declared;
 }
 
 function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, repair, wol }: Shape, soak: string): Config {

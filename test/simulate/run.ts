@@ -10,7 +10,7 @@ import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /** Seeds from here on have every kind of happening. */
-const newestSeeds = 3_000_000;
+const newestSeeds = 4_000_000;
 
 /**
  * `npm run simulate -- --seed N --seeds K --days D` runs the whole program through K random histories, with one process per CPU. If a

@@ -1,5 +1,6 @@
 import { withAlerts } from "./alerts.ts";
 import { withFastPaths } from "./fast-paths.ts";
+import { withFirmwareAndRemovals } from "./firmware-seeds.ts";
 import {
   historyOf,
   withBadDays,
@@ -42,6 +43,7 @@ const additions: readonly ((history: History) => History)[] = [
   withFaultyBmcs,
   withSpentBudgets,
   withPredictions,
+  withFirmwareAndRemovals,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -26,6 +26,7 @@ import { createCapacityJudge } from "./capacity.ts";
 import type { ExceptionCounts } from "./exceptions.ts";
 import type { PredictionCounts } from "./excuses.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
+import { firmwareInvariants, prepareFirmware } from "./firmware.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
@@ -45,6 +46,7 @@ import { poweroffInvariants } from "./poweroffs.ts";
 import { createPredictionJudge, matchesPrediction } from "./predictions.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { proofInvariants } from "./proof.ts";
+import { prepareRemovals, removalInvariants } from "./removals.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -83,6 +85,10 @@ export interface History {
   readonly maxUnavailable?: number;
   /** Some machines have Secure Boot, an extension or an installer that lightsout.yaml does not know. */
   readonly systems?: boolean;
+  /** Firmware and a BIOS setting are declared for its machines. */
+  readonly firmware?: boolean;
+  /** Two of its workers hold the replicas of a volume. It needs `maintenance`. */
+  readonly removals?: boolean;
   /** Its ordinary workers have a condition and a Job as `checks`. */
   readonly checks?: boolean;
   /** Its boot signals are calibrated, and one worker has `cutRestarting`. It needs the pace `leases`. */
@@ -173,6 +179,8 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...proofInvariants,
         ...budgetInvariants,
         ...othersWorkInvariants,
+        ...firmwareInvariants,
+        ...removalInvariants,
         ...(history.ownFunctions && ownFunctionInvariants(history.maxUnavailable)),
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
@@ -190,6 +198,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   if (history.capacity) preparePool(world);
   if (history.restarts) prepareRestarts(world);
   if (history.systems) prepareSystems(world);
+  if (history.firmware) prepareFirmware(world);
   if (history.lateGpus) for (const { host } of world.machines()) host.gpusLateMs = 12_000;
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
@@ -310,6 +319,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     },
     unfinished: async () => createRuns(store).open(),
   };
+  if (history.removals) prepareRemovals(scene);
   const operator = history.operator ? createOperator(scene, history.happenings, story, (what) => wrong(adviceWorks, what)) : undefined;
   const predictions = history.predictions ? createPredictionJudge(scene, story, (what) => wrong(matchesPrediction, what)) : undefined;
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);

@@ -24,7 +24,7 @@ export interface Firmware {
    * never send the image again.
    */
   findTask(query: TaskQuery, signal?: AbortSignal): Promise<FirmwareTask | undefined>;
-  /** Throws `LO_UNSUPPORTED` if the BMC shows no BIOS settings. */
+  /** Throws `LO_UNSUPPORTED` if the BMC shows no BIOS settings, or lacks the licence for them. */
   bios(signal?: AbortSignal): Promise<BiosState>;
   /**
    * Compares `settings` with the machine's and with its attribute registry. Changes nothing. Throws `LO_UNSUPPORTED` if settings differ
@@ -73,6 +73,8 @@ export type FirmwareTask = TaskRef & {
   readonly name: string;
   /** `staged`: it waits for a restart. `done` does not prove that the new version runs. */
   readonly state: "running" | "staged" | "done" | "failed";
+  /** With `running`: nothing is being written yet. That blocks no power cut, but an update still waits for the task. */
+  readonly isQueued?: true;
   readonly percent?: number;
   /** The state and the last message as the BMC gave them, for evidence. */
   readonly raw: string;
@@ -97,6 +99,8 @@ export type BiosState = {
   readonly attributes: BiosSettings;
   /** The values that wait for the next start and differ from `attributes`. */
   readonly pending: BiosSettings;
+  /** The BMC lacks the licence to show `pending`, which is then empty. */
+  readonly isPendingUnknown?: true;
   /** The BMC's complaints about the last change that it applied. */
   readonly messages: readonly string[];
 };
@@ -105,6 +109,8 @@ export type BiosPlan = {
   readonly changes: readonly { readonly name: string; readonly from: BiosValue; readonly to: BiosValue }[];
   /** `why` follows the name in a sentence: `must be at most 600, not 900`. */
   readonly invalid: readonly { readonly name: string; readonly why: string }[];
+  /** The differing attributes that the registry marks as read-only, if there are any. */
+  readonly readOnly?: readonly string[];
   /** Pending values that were not asked for. A restart would apply them too. */
   readonly othersPending: BiosSettings;
 };

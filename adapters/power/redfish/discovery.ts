@@ -30,6 +30,7 @@ export interface Service extends Pick<Picked, "others" | "neighbours"> {
   readonly accounts: string | undefined;
   readonly events: string | undefined;
   readonly tasks: string | undefined;
+  readonly jobs: string | undefined;
   /** Collections of log services: the system's, the manager's, the chassis'. */
   readonly logs: readonly string[];
   /** Collections of virtual drives: the system's (newer), the manager's (older), or both. */
@@ -86,6 +87,7 @@ export async function discover(machine: string, client: Client, expect: Expected
     accounts: link(root, "AccountService"),
     events: link(root, "EventService"),
     tasks: link(root, "Tasks"),
+    jobs: link(root, "JobService"),
     logs: [shape, withLogs ?? manager, enclosure].flatMap((owner) => link(owner, "LogServices") ?? []),
     media: [shape, manager].flatMap((owner) => link(owner, "VirtualMedia") ?? []),
     reset,

@@ -73,6 +73,11 @@ const statuses = new WeakMap<object, number>();
 /** The status of the response for which `accepted` threw this error. */
 export const statusOfError = (error: unknown): number | undefined => (error instanceof DeviceError ? statuses.get(error) : undefined);
 
+const unlicensed = new WeakSet<object>();
+/** Whether `accepted` threw this error because the BMC lacks a licence. */
+export const lacksLicence = (error: unknown): boolean => error instanceof DeviceError && unlicensed.has(error);
+export const licenceHint = "Install the licence that this feature needs on the BMC, such as Supermicro's DCMS or iLO Advanced";
+
 /** The request that an error is about. `changes` marks a request that would change the machine. */
 export interface About {
   readonly target: string;
@@ -88,6 +93,8 @@ export function accepted(reply: Reply, about: About): Reply {
   const { status } = reply;
   if (status >= 200 && status < 300) return reply;
   const keys = notesOf(reply.body).map((note) => note.key);
+  // Supermicro's OemLicenseNotPassed, iLO's LicenseKeyRequired, and Dell's LIC501.
+  const isUnlicensed = keys.some((key) => /licen[cs]e|^LIC\d+$/i.test(key));
   const effect = about.changes && status >= 500 ? "unknown" : "none";
   const fail = (code: DeviceErrorCode, message: string, hint?: string): never => {
     // A conflict is about the machine's present state, such as a power-off that has not settled.
@@ -101,6 +108,7 @@ export function accepted(reply: Reply, about: About): Reply {
       ...(hint ? { hint } : {}),
     });
     statuses.set(error, status);
+    if (isUnlicensed) unlicensed.add(error);
     throw error;
   };
   if (status >= 300 && status < 400) {
@@ -117,6 +125,7 @@ export function accepted(reply: Reply, about: About): Reply {
   if (isPassing(reply)) return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
   if (isUnauthorized(reply))
     return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
+  if (isUnlicensed) return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, licenceHint);
   const hint = status === 403 ? "Give this BMC user the Operator role. On a PiKVM, this error can also mean a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }

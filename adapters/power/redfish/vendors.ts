@@ -47,12 +47,14 @@ export interface Quirks {
   };
   /** Where the system counts its boots. */
   readonly bootCounter?: readonly string[];
-  /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
-  readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
+  /** The places where the UpdateService may report what it is doing. */
+  readonly updating?: readonly (readonly string[])[];
   /** Where the UpdateService links to its queue of updates. */
   readonly updateQueue?: readonly string[];
-  /** Where a task reports the state of its job, and the values that mean "waits for the next boot". */
-  readonly job?: { readonly path: readonly string[]; readonly staged: readonly string[] };
+  /** Where a task reports the state of its job. */
+  readonly job?: { readonly path: readonly string[] };
+  /** Updates run as jobs of the JobService. */
+  readonly usesJobService?: true;
   /** How it takes updates. Absent if it takes none. */
   readonly firmware?: FirmwareQuirks;
   /** For a service that gives no name: the Id of its root, and all links that the root may have. */
@@ -86,7 +88,7 @@ export const dell: Quirks = {
   cd: ["Cd"],
   serialIn: ["SKU", "SerialNumber"],
   logs: ["Sel", "Lclog"],
-  job: { path: ["Oem", "Dell", "JobState"], staged: ["Scheduled", "Downloaded", "RebootPending", "PendingActivation"] },
+  job: { path: ["Oem", "Dell", "JobState"] },
   eventTypes: ["Alert"],
   enableEvents: "Turn on alerts in iDRAC: set its attribute IPMILan.1.AlertEnable to Enabled",
 };
@@ -115,7 +117,7 @@ const hpe: Quirks = {
     complete: ["InPostDiscoveryComplete"],
     ended: ["FinishedPost", "PowerOff"],
   },
-  updating: { path: ["Oem", "Hpe", "State"], idle: ["Idle", "Complete", "Error"] },
+  updating: [["Oem", "Hpe", "State"]],
   updateQueue: ["Oem", "Hpe", "UpdateTaskQueue"],
 };
 
@@ -146,6 +148,7 @@ export const supermicro: Quirks = {
  *   github.com/bmc-toolbox/bmclib/pull/438).
  * - Boot overrides are Once or Disabled, never Continuous (ironic).
  * - No BootProgress. A running SR670 V2 rests at the SystemStatus BootingOSOrInUndetectedOS.
+ * - The task of an upload completes within seconds, and a job does the flash (lenovo/python-redfish-lenovo, update_firmware.py).
  */
 const lenovo: Quirks = {
   vendor: "lenovo",
@@ -166,6 +169,7 @@ const lenovo: Quirks = {
     setup: ["SystemRunningInSetup"],
   },
   bootCounter: ["Oem", "Lenovo", "NumberOfReboots"],
+  usesJobService: true,
 };
 
 /**
@@ -191,6 +195,7 @@ const openbmc: Quirks = {
  * - PATCH needs If-Match (gofish issue 171; smart-proxy pull 930). Weak ETags are rejected, and Gigabyte accepts only the bare form (sushy
  *   `_etag_handler`; github.com/ansible-collections/community.general/pull/6434).
  * - System and manager are both called `Self`; the SEL belongs to the manager.
+ * - A flash shows in UpdateStatus (Cray-HPE/hms-firmware-action, updateScheduler.go). A DGX H100 has it under Oem.Ami.
  */
 const ami: Quirks = {
   vendor: "ami",
@@ -200,6 +205,10 @@ const ami: Quirks = {
   bootSendAll: false,
   cd: ["Cd", "UsbCd"],
   logs: ["SEL", "EventLog"],
+  updating: [
+    ["Oem", "AMIUpdateService", "UpdateInformation", "UpdateStatus"],
+    ["Oem", "Ami", "UpdateStatus"],
+  ],
 };
 
 /**

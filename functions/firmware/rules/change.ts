@@ -17,7 +17,12 @@ export type FirmwareChange = {
   readonly withoutImage: readonly FirmwareDifference[];
   /** Set if the BIOS changes, and disks are sealed to the TPM or may be. */
   readonly tpm?: "sealed" | "unknown";
+  /** Set if the BMC shows no BIOS settings, or no pending ones. */
+  readonly unread?: "settings" | "pending";
 };
+
+/** The name of the act that flashes an image. The guard `firmware` records the flash under it. */
+export const flashName = ({ name, to }: Update): string => `${name} update to ${to}`;
 
 export const isEmpty = ({ changedSettings, updates }: FirmwareChange): boolean => updates.length + changedSettings.length === 0;
 
@@ -79,6 +84,14 @@ export function warningsOf(changes: ReadonlyMap<string, FirmwareChange>): string
     ...warn(
       ({ tpm }) => tpm === "unknown",
       (machines) => `The disk encryption of ${machines} could not be read: disks that are sealed to the TPM may stay locked afterwards.`,
+    ),
+    ...warn(
+      ({ unread }) => unread !== undefined,
+      (machines) => `The pending BIOS settings of ${machines} could not be read, so a restart may apply changes that you do not see.`,
+    ),
+    ...warn(
+      (change) => change.unread === "settings" && changesBios(change),
+      (machines) => `Lightsout cannot check whether the new BIOS resets settings of ${machines}.`,
     ),
     ...warn(
       ({ updates }) => updates.some(looksOlder),

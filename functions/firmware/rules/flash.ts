@@ -9,6 +9,8 @@ export interface Flash {
   readonly since: number;
   /** The run that started it. Absent if Lightsout only saw it. */
   readonly run?: string;
+  /** That run has asked whether the flash has ended, so it does not expire while the run is open. */
+  readonly isAsked?: true;
 }
 
 /** The unfinished firmware updates of one machine. */
@@ -17,6 +19,8 @@ export interface FlashRecord {
   readonly running?: Flash | undefined;
   /** The name of an update that waits for the next boot. It blocks nothing. */
   readonly staged?: string | undefined;
+  /** An update that one of Lightsout's runs sent and did not apply, and the boot id at the end of that run. */
+  readonly abandoned?: { readonly name: string; readonly bootId?: string } | undefined;
   /** The boot that applies a staged update: the act that started it, and the boot id before. */
   readonly boot?: (Flash & { readonly step?: string; readonly bootId?: string }) | undefined;
 }
@@ -46,22 +50,27 @@ export function afterReading(record: FlashRecord, activity: Activity, now: numbe
     const isApplied = activity.booting === false && staged === undefined;
     if (now - boot.since >= (isApplied ? osStartMs : bootMs)) boot = undefined;
   }
-  return { machine: record.machine, running, staged, boot };
+  // The job was applied or deleted.
+  const isGone = record.staged !== undefined && staged === undefined && !activity.firmwareUpdate;
+  return { machine: record.machine, running, staged, boot, abandoned: isGone ? undefined : record.abandoned };
 }
 
 function runningAfter({ running }: FlashRecord, activity: Activity, now: number): Flash | undefined {
   // A BMC shows no task during an upload, and forgets its tasks when it restarts. So our own flash lasts until its run finishes it.
-  if (running?.run !== undefined && now - running.since < longestFlashMs) return running;
+  if (running?.run !== undefined && (running.isAsked || now - running.since < longestFlashMs)) return running;
   if (activity.firmwareUpdate) return { name: activity.update ?? "firmware update", since: running?.since ?? now };
   return activity.updatesUnknown ? running : undefined;
 }
 
-/** The record without its boot, if the kubelet shows that the boot is over. */
+/** The record without its boot and its abandoned update, if the kubelet shows that the boot is over. */
 export function afterNode(record: FlashRecord, node: NodeView | undefined, now: number): FlashRecord {
-  const { boot } = record;
-  if (!boot || (node?.ready !== "true" && node?.ready !== "false")) return record;
-  const isOver = (boot.bootId !== undefined && node.bootID !== boot.bootId) || now - boot.since >= staleNodeMs;
-  return isOver ? { ...record, boot: undefined } : record;
+  if (node?.ready !== "true" && node?.ready !== "false") return record;
+  const { abandoned, boot, staged } = record;
+  const hasBootedSince = (bootId: string | undefined): boolean => bootId !== undefined && node.bootID !== bootId;
+  const isOver = boot !== undefined && (hasBootedSince(boot.bootId) || now - boot.since >= staleNodeMs);
+  // A kexec changes the boot id, and leaves the update staged.
+  const isApplied = staged === undefined && (hasBootedSince(abandoned?.bootId) || (isOver && abandoned?.bootId === undefined));
+  return { ...record, boot: isOver ? undefined : boot, abandoned: isApplied ? undefined : abandoned };
 }
 
 /** The flash that a power cut would interrupt. */

@@ -1,17 +1,17 @@
 import type { BiosSettings, TaskRef } from "#adapters/power/firmware/port.ts";
-import { type Act, present, type Step } from "#events";
+import { type Act, present, RefusedError, type Step } from "#events";
 import { actWhenDrained } from "../../fragments/drained.ts";
 import { restartController } from "../../fragments/restart-bmc.ts";
-import { orBackInService } from "../../fragments/service.ts";
+import { type Before, orBackInService } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
 import { firmwareOf } from "../read.ts";
-import type { FirmwareChange, Update } from "../rules/change.ts";
+import { type FirmwareChange, flashName, type Update } from "../rules/change.ts";
 import { differencesText, notReported, settingDifferences } from "../rules/declared.ts";
 import { verifyStep } from "../rules/journal.ts";
 import { type BmcRequest, stageSettings, upload } from "./acts.ts";
 import { requireIdle, validateSettings } from "./change.ts";
-import { bootToApply, powerDown, type UpdatePorts } from "./power-cycle.ts";
-import { appliedProbe, failed, steadyFor, untilResult, type WaitResult, writtenProbe } from "./waits.ts";
+import { bootToApply, powerDown, powerUp, type UpdatePorts } from "./power-cycle.ts";
+import { appliedProbe, askIfWritten, failed, steadyFor, untilResult, type WaitResult, writtenProbe } from "./waits.ts";
 
 /** A BMC that has restarted may answer, and then fail again. */
 const bmcSteadyMs = 60_000;
@@ -21,8 +21,7 @@ const stagedSteadyMs = 10_000;
 /** Flashes one image of a drained machine, activates it, and checks the running version. */
 export async function applyImage(machine: string, update: Update, change: FirmwareChange, run: Step, ports: UpdatePorts): Promise<void> {
   const { activation, image, needsHostOff, to } = update;
-  // The guard `firmware` records the flash under the name of its act.
-  const name = `${update.name} update to ${to}`;
+  const name = flashName(update);
   const step = prefixed(run, `${name}: `);
   const request = await prepare(machine, "update", change.settings, step, ports);
   const difference = async (signal: AbortSignal): Promise<string | undefined> => {
@@ -32,12 +31,15 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
   const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes?.finish(machine, run.self.run));
 
   let down = needsHostOff && (await powerDown(machine, step, ports));
-  await send(name, upload(update, request), { isUnchanged: !down && update === change.updates[0] }, run, ports);
+  await send(name, upload(update, request), { isUnchanged: update === change.updates[0], down }, run, ports);
   const isWritten = writtenProbe(request, async (signal) => (await difference(signal)) === undefined, ports);
   const staysWritten = steadyFor(stagedSteadyMs, "the BMC has just written the image", isWritten, ports);
-  const written = await untilResult({ name: "the BMC has written the image", probe: staysWritten, within: "60m" }, machine, step);
+  let written = await untilResult({ name: "the BMC has written the image", probe: staysWritten, within: "60m" }, machine, step);
+  // If the BMC activates the image by itself, nothing is restarted until the new version runs.
+  if (written.isUnseen && activation !== "automatic") written = await askIfWritten(name, request, isWritten, step, ports);
   // A BMC that restarts by itself goes on flashing after its task has ended.
-  if (activation !== "automatic" || written.failure !== undefined) await endFlash("record the end of the flash");
+  const hasEnded = !written.isUnseen && (activation !== "automatic" || written.failure !== undefined);
+  if (hasEnded) await endFlash("record the end of the flash");
   requireSuccess(machine, written);
 
   // The guard `firmware` protects this restart like the flash.
@@ -85,7 +87,7 @@ async function prepare(
 ): Promise<BmcRequest> {
   const firmware = firmwareOf(machine, ports);
   const read = async (signal: AbortSignal): Promise<TaskRef[]> =>
-    (await requireIdle(machine, settings, firmware, signal)).map(({ id, startedAt }) => ({ id, ...present({ startedAt }) }));
+    (await requireIdle(machine, settings, firmware, signal)).tasks.map(({ id, startedAt }) => ({ id, ...present({ startedAt }) }));
   return { machine, firmware, kind, before: await step.read("note the BMC's jobs", read, { timeout: "2m", attempts: 10 }) };
 }
 
@@ -93,12 +95,17 @@ async function prepare(
 async function send(
   name: string,
   act: Act,
-  { isUnchanged }: { readonly isUnchanged: boolean },
+  { down, isUnchanged }: { readonly isUnchanged: boolean; readonly down?: Before | false | undefined },
   step: Step,
   ports: UpdatePorts,
 ): Promise<void> {
   const perform = (): Promise<unknown> => actWhenDrained(name, act, step, ports);
-  await (isUnchanged ? orBackInService(act.machine, step, ports, perform) : perform());
+  const orBackOn = async (error: unknown): Promise<never> => {
+    if (down && error instanceof RefusedError && error.code !== "LO_GUARD")
+      await powerUp(act.machine, down, prefixed(step, "not updated: "), ports);
+    throw error;
+  };
+  await (isUnchanged ? orBackInService(act.machine, step, ports, () => perform().catch(orBackOn)) : perform());
 }
 
 function requireSuccess(machine: string, { failure }: WaitResult): void {

@@ -1,5 +1,5 @@
 import type { BiosSettings, Firmware, FirmwareTask } from "#adapters/power/firmware/port.ts";
-import { ignoreDeviceFailure, listed, RefusedError } from "#events";
+import { ignoreDeviceFailure, listed, present, RefusedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
 import { type FirmwareReading, firmwareOf, readBios } from "../read.ts";
@@ -25,9 +25,9 @@ export async function validateChange(
     withoutImage: versionDifferences(declared, running).filter(({ isManual }) => isManual),
   };
   if (isEmpty(change)) return change;
-  await requireIdle(machine, settings, firmware, signal);
+  const { unread } = await requireIdle(machine, settings, firmware, signal);
   // Vendors name their TPM and Secure Boot settings differently, so every setting counts.
-  return changesBios(change) ? { ...change, ...(await readSealing(machine, ports, signal)) } : change;
+  return { ...change, ...present({ unread }), ...(changesBios(change) && (await readSealing(machine, ports, signal))) };
 }
 
 /** The settings that differ. Refuses those that the machine's attribute registry does not allow. */
@@ -71,13 +71,13 @@ async function validateImages(
   return updates;
 }
 
-/** Returns the BMC's tasks. Refuses if a restart would apply more than was declared. */
+/** Returns the BMC's tasks, and which settings it does not show. Refuses if a restart would apply more than was declared. */
 export async function requireIdle(
   machine: string,
   settings: BiosSettings,
   firmware: Firmware,
   signal: AbortSignal,
-): Promise<readonly FirmwareTask[]> {
+): Promise<{ readonly tasks: readonly FirmwareTask[]; readonly unread: FirmwareChange["unread"] }> {
   const hint = `Lightsout does not delete jobs. Cancel this on the BMC, or apply it first: lightsout power cycle ${machine}`;
   const tasks = await firmware.tasks(signal);
   const open = tasks.find(({ state }) => state === "running") ?? tasks.find(({ state }) => state === "staged");
@@ -85,10 +85,10 @@ export async function requireIdle(
     throw new RefusedError(`The BMC of ${machine} has the unfinished job "${open.name}" (${open.raw})`, {
       hint: open.state === "running" ? "Wait until it has finished" : hint,
     });
-  const { pending } = await readBios(firmware, signal);
+  const { attributes, isPendingUnknown, pending } = await readBios(firmware, signal);
   const others = Object.keys(pending).filter((name) => pending[name] !== settings[name]);
   if (others.length > 0) throw new RefusedError(`${machine} has pending BIOS settings that are not declared: ${listed(others)}`, { hint });
-  return tasks;
+  return { tasks, unread: isPendingUnknown && (Object.keys(attributes).length === 0 ? "settings" : "pending") };
 }
 
 async function readSealing(machine: string, { configs, talos }: ChangePorts, signal: AbortSignal): Promise<Pick<FirmwareChange, "tpm">> {

@@ -18,6 +18,7 @@ import {
   withoutImageText,
 } from "../rules/change.ts";
 import { notReported } from "../rules/declared.ts";
+import { changeStep } from "../rules/journal.ts";
 import { validateChange } from "./change.ts";
 
 type PlanPorts = RolloutPorts & Pick<Ports, "power" | "snapshots">;
@@ -96,7 +97,7 @@ export function readApprovedChange(
     if (found.is === "left") throw notChanged(machine, found.why);
     return null;
   };
-  return step.read("validate the approved change", read, { timeout: "10m" });
+  return step.read(changeStep, read, { timeout: "10m" });
 }
 
 /** A drain can take hours, in which the declaration, the image or the machine may change. */

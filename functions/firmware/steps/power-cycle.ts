@@ -42,6 +42,13 @@ export async function bootToApply(
   await step.run("record the end of the boot", () => flashes?.change(machine, (record) => ({ ...record, boot: undefined })));
 }
 
+/** Powers a machine on that was shut down for a change that did not happen. */
+export async function powerUp(machine: string, { bootId, system }: Before, step: Step, ports: UpdatePorts): Promise<void> {
+  await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+  await switchOn(machine, step, ports);
+  await proveReturned(machine, step, ports, bootId, system);
+}
+
 /** Whether the BMC was flashed since the last drill, for example by an update that then failed. */
 export const isDrillOutdated = (machine: string, step: Step, ports: UpdatePorts): Promise<boolean> =>
   step.read("check whether its drill is outdated", async (signal) => {

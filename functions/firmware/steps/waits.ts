@@ -1,10 +1,10 @@
 import type { FirmwareTask } from "#adapters/power/firmware/port.ts";
-import { type Duration, explain, LightsoutError, type Step, TerminalError } from "#events";
+import { DeniedError, type Duration, explain, LightsoutError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { type BmcRequest, isSilence, queryOf } from "./acts.ts";
 
-/** What a wait has found. Without `failure` it has succeeded. */
-export type WaitResult = { readonly failure?: string };
+/** What a wait has found. Without `failure` it has succeeded. `isUnseen`: the BMC is idle, but nothing shows that the flash has ended. */
+export type WaitResult = { readonly failure?: string; readonly isUnseen?: true };
 
 /** A BMC that returns without its login or with another certificate needs a person. More logins could lock the account. */
 const needsPerson: readonly string[] = ["LO_BMC_AUTH", "LO_BMC_LOCKED", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
@@ -58,10 +58,10 @@ export function steadyFor(ms: number, what: string, probe: Wait["probe"], { hist
   };
 }
 
-/** How long a BMC that shows no task for an image must be idle, before the restart and the version decide. */
+/** How long a BMC that shows no task for an image must be idle, before the wait for one ends. */
 const idleMs = 10 * 60_000;
 
-/** A probe that succeeds when the BMC has written or staged what it was sent. */
+/** A probe that succeeds when the BMC has written or staged what it was sent, or has shown nothing for `idleMs`. */
 export function writtenProbe(
   request: BmcRequest,
   needsNoTask: (signal: AbortSignal) => Promise<boolean>,
@@ -69,7 +69,7 @@ export function writtenProbe(
 ): Wait["probe"] {
   const idle: Wait["probe"] = async (signal) => {
     const { firmwareUpdate, raw, updatesUnknown } = await ports.power.of(request.machine, "bmc-only").activity(signal);
-    return firmwareUpdate || updatesUnknown ? `the BMC may still be flashing (${raw})` : {};
+    return firmwareUpdate || updatesUnknown ? `the BMC may still be flashing (${raw})` : { isUnseen: true };
   };
   const idleTimer = (): Wait["probe"] => steadyFor(idleMs, "the BMC shows no task for the image", idle, ports);
   let staysIdle = idleTimer();
@@ -84,6 +84,37 @@ export function writtenProbe(
     staysIdle = timer;
     return timer(signal);
   };
+}
+
+/** Asks whether a flash has ended that the BMC does not show. The question is withdrawn if its task or its version appears. */
+export async function askIfWritten(
+  name: string,
+  request: BmcRequest,
+  isWritten: Wait["probe"],
+  step: Step,
+  ports: Pick<Ports, "restrictions">,
+): Promise<WaitResult> {
+  const { machine } = request;
+  await step.run("protect the flash until you answer", () =>
+    ports.restrictions.flashes?.change(machine, (record) => ({
+      ...record,
+      running: record.running && { ...record.running, isAsked: true },
+    })),
+  );
+  const needless = async (signal: AbortSignal): Promise<boolean> => {
+    const found = await isWritten(signal);
+    return typeof found !== "string" && !found.isUnseen;
+  };
+  const ask = `The BMC of ${machine} accepted the image for the ${name}, but shows no task for it. A restart during the flash can destroy the board, so check the BMC or the console. Has the flash ended?`;
+  try {
+    await step.approve("confirm the end of the flash", { ask, plan: { machine, name }, within: "24h", needless, doneWhenOvertaken: true });
+  } catch (error) {
+    if (error instanceof DeniedError) return { failure: "nobody has confirmed the end of the flash", isUnseen: true };
+    throw error;
+  }
+  // A task that the BMC shows by now counts more than the answer.
+  const probe = appliedProbe(request, async () => undefined);
+  return await untilResult({ name: "the BMC shows no running task", probe, within: "60m" }, machine, step);
 }
 
 /** A probe that succeeds when the machine runs what it was sent. A task can only delay or fail it. */

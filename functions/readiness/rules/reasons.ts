@@ -94,6 +94,10 @@ export const reasons = {
   identity: fault({ what: "cannot be recovered: the identity check fails, so every action is refused", afterMs: minutes }),
   role: fault({ what: "cannot be recovered: the inventory and Kubernetes disagree about the role" }),
   "drill-lapsed": fault({ what: "will not be recovered without approval: the last drill is no longer valid", afterMs: minutes }),
+  "firmware/abandoned": fault({
+    what: "will not be recovered without approval: the next boot may apply a firmware update that was stopped",
+    hands: "Delete the job on the BMC, or apply it with a power cycle and check the BIOS settings",
+  }),
   "no-address": fault({
     what: "cannot be recovered: no address is known, so Lightsout cannot check for signs of life",
     hands: "Set the machine's address in lightsout.yaml",

@@ -98,7 +98,7 @@ test.each([
   ["needs a restart for its image", { bmc }, ({ plans }) => Object.assign(plans.bmc, { activation: "bmc-restart" }), 1],
   ["needs the host off", { bios }, ({ plans }) => Object.assign(plans.bios, { needsHostOff: true }), 0],
   ["restarts the host unasked", { bios }, (firmware) => Object.assign(firmware, { fault: "restarts-host" }), 0],
-  ["shows no task", { bios }, (firmware) => Object.assign(firmware, { fault: "hides-task" }), 0],
+  ["shows no task for its own image", { bmc }, (firmware) => Object.assign(firmware, { fault: "hides-task" }), 0],
 ])("a BMC that %s is updated", async (_, declared, prepare, restarts) => {
   const { box, rig, sent, serves, update } = await startFirmwareSite(declared);
   prepare(box.firmware);
@@ -184,6 +184,8 @@ test.each([
   expect(await rig.ended(run)).toBe("parked");
   box.bmc.losesAnswers = false;
   await rig.say("run-resume-requested", { run, word, step: "BIOS update to 2.0.0" });
+  await shows(rig, run, "Has the flash ended?");
+  await rig.answer(run, true);
   await rig.until("it serves", serves);
   expect([sent("flash"), box.firmware.bios]).toEqual([uploads, bios.version]);
 });

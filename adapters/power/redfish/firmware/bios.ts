@@ -3,7 +3,7 @@ import { at, type Fields, fields, link, list, text, texts } from "../../fields.t
 import type { BiosPlan, BiosSettings, BiosState, BiosValue, TaskReceipt } from "../../firmware/port.ts";
 import { etagOf, patch } from "../etag.ts";
 import { readBack } from "../outcome.ts";
-import { statusOfError } from "../reply.ts";
+import { lacksLicence, licenceHint, statusOfError } from "../reply.ts";
 import { type Acting, type Reading, readIfThere } from "./context.ts";
 import { readRegistry } from "./registry.ts";
 import { isUnfinished } from "./task-state.ts";
@@ -24,6 +24,18 @@ const unsupported = ({ client }: Reading, why: string): UnsupportedError =>
     hint: "Change the settings in the machine's BIOS setup, or remove them from lightsout.yaml",
   });
 
+const unlicensed = ({ client }: Reading): UnsupportedError =>
+  new UnsupportedError(client.machine, "BIOS configuration", "the BMC lacks the licence for BIOS settings", {
+    hint: `${licenceHint}, or remove firmware.settings from lightsout.yaml`,
+  });
+
+/** Without a licence, only BIOS settings are unsupported. */
+const ifUnlicensed =
+  (reading: Reading) =>
+  (error: unknown): never => {
+    throw lacksLicence(error) ? unlicensed(reading) : error;
+  };
+
 const isPlainValue = (entry: [string, unknown]): entry is [string, BiosValue] =>
   ["string", "number", "boolean"].includes(typeof entry[1]) && !isSecret(entry[0]);
 const attributesOf = (body: unknown): BiosSettings => Object.fromEntries(Object.entries(fields(body, "Attributes")).filter(isPlainValue));
@@ -33,23 +45,26 @@ const without = (settings: BiosSettings, other: BiosSettings): BiosSettings =>
 const appliesOnReset = ({ body }: Bios): boolean => texts(body, "@Redfish.Settings", "SupportedApplyTimes").includes("OnReset");
 
 export async function readBios(reading: Reading): Promise<Bios> {
-  const body = await readIfThere(reading, link(reading.system, "Bios"));
+  const body = await readIfThere(reading, link(reading.system, "Bios")).catch(ifUnlicensed(reading));
   const attributes = attributesOf(body);
   if (Object.keys(attributes).length === 0) throw unsupported(reading, "the BMC shows no BIOS settings");
   const path = link(body, "@Redfish.Settings", "SettingsObject");
-  // Some BMCs have a settings object only while changes are pending.
+  let unknown: Pick<BiosState, "isPendingUnknown"> = {};
   const unlessMissing = (error: unknown): undefined => {
-    if (statusOfError(error) !== 404) throw error;
+    if (lacksLicence(error)) unknown = { isPendingUnknown: true };
+    // Some BMCs have a settings object only while changes are pending.
+    else if (statusOfError(error) !== 404) throw error;
   };
   const settings = path === undefined ? undefined : await reading.client.get(path, reading.signal).catch(unlessMissing);
   const messages = list(body, "@Redfish.Settings", "Messages")
     .filter((one) => text(one, "Severity") !== "OK" && !text(one, "MessageId")?.endsWith("Success"))
     .map((one) => [text(one, "Message") ?? text(one, "MessageId"), ...texts(one, "RelatedProperties")].join(" ").slice(0, 300));
   const pending = without(attributesOf(settings?.body), attributes);
-  return { state: { attributes, pending, messages }, body, path, etag: settings && etagOf(settings.reply) };
+  return { state: { attributes, pending, messages, ...unknown }, body, path, etag: settings && etagOf(settings.reply) };
 }
 
 function writablePath(reading: Reading, bios: Bios): string {
+  if (bios.state.isPendingUnknown) throw unlicensed(reading);
   if (bios.path === undefined) throw unsupported(reading, "the BMC's BIOS settings are read-only");
   if (reading.service.quirks.firmware?.jobs && !appliesOnReset(bios)) {
     throw unsupported(reading, "this BMC's firmware is too old to schedule the change for the next start");
@@ -63,11 +78,14 @@ export async function planBios(reading: Reading, bios: Bios, settings: BiosSetti
   const differing = Object.entries(without(settings, attributes));
   if (differing.length === 0) return { changes: [], invalid: [], othersPending };
   writablePath(reading, bios);
-  const registry = await readRegistry(reading, bios.body);
+  const registry = await readRegistry(reading, bios.body).catch(ifUnlicensed(reading));
   if (!registry) throw unsupported(reading, "the BMC serves no attribute registry to validate the settings against");
   const whyInvalid = createValidator(registry, attributes, settings);
   const checked = differing.map(([name, to]) => ({ name, from: attributes[name], to, why: whyInvalid(name, to) }));
+  const isReadOnly = (name: string): boolean => ["ReadOnly", "Immutable"].some((flag) => at(registry.entries.get(name), flag) === true);
+  const readOnly = differing.map(([name]) => name).filter(isReadOnly);
   return {
+    ...(readOnly.length > 0 && { readOnly }),
     changes: checked.flatMap(({ name, from, to, why }) => (why === undefined && from !== undefined ? [{ name, from, to }] : [])),
     invalid: checked.flatMap(({ name, why }) => (why === undefined ? [] : [{ name, why }])),
     othersPending,

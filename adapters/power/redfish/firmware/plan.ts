@@ -1,6 +1,6 @@
 import { present, UnsupportedError } from "#events";
 import { isLoopback } from "../../../url-host.ts";
-import { at, type Fields, fields, link, list, numeric, pathOf, text, texts } from "../../fields.ts";
+import { at, type Fields, fields, link, links, list, numeric, pathOf, text, texts } from "../../fields.ts";
 import type { Downloads } from "../../firmware/downloads.ts";
 import { imageError } from "../../firmware/image.ts";
 import type { FirmwareImage, UpdatePlan } from "../../firmware/port.ts";
@@ -76,13 +76,32 @@ export async function planRequest(reading: Reading, image: FirmwareImage, bytes:
 async function findTargets(reading: Reading, updates: Fields, { target }: ComponentRecipe, refuse: Refuse): Promise<string[]> {
   const { client, service, signal, system } = reading;
   if (target === undefined) return service.others.length > 0 ? refuse("the BMC manages several systems, and could update them all") : [];
-  if (typeof target === "string") {
+  if (target === "none") return [];
+  if (target === "system" || target === "manager" || target === "bios") {
     const paths = { system: service.system, manager: service.manager, bios: link(system, "Bios") };
     return [paths[target] ?? refuse(`the BMC links to no ${target} resource`)];
   }
-  const collection = target.in === "chassis" ? service.allChassis : link(updates, "FirmwareInventory");
+  const collection = link(updates, "FirmwareInventory");
   const listed = collection === undefined ? [] : await members(client, collection, signal);
-  return [listed.find((path) => idOf(path) === target.id) ?? refuse(`the BMC does not list ${target.id} in its ${target.in}`)];
+  if (target === "bios-entry") return [await findBiosEntry(reading, listed, refuse)];
+  return [listed.find((path) => idOf(path) === target.inventory) ?? refuse(`the BMC does not list ${target.inventory} in its inventory`)];
+}
+
+/** The ids of bmcweb's entries may be hashes, but it links each BIOS entry to the system's Bios. */
+async function findBiosEntry(reading: Reading, inventory: readonly string[], refuse: Refuse): Promise<string> {
+  const { service, system } = reading;
+  const found: string[] = [];
+  for (const path of inventory) {
+    const entry = await readIfThere(reading, path);
+    const related = links(entry, "RelatedItem");
+    const isNamed = related.length === 0 && service.others.length === 0 && /^bios([_-]active)?$/i.test(idOf(path));
+    const isBios = isNamed || related.some((one) => one === link(system, "Bios"));
+    if (isBios && at(entry, "Updateable") !== false && text(entry, "Status", "State") !== "StandbySpare") found.push(path);
+  }
+  const [only, ...others] = found;
+  return only !== undefined && others.length === 0
+    ? only
+    : refuse(`its firmware inventory has ${found.length} updatable BIOS entries, not one`);
 }
 
 const isLocal = (url: URL): boolean => isLoopback(url.hostname.replace(/^\[|\]$/g, ""));

@@ -26,8 +26,11 @@ export interface Recipe {
 }
 
 export interface ComponentRecipe extends Pick<UpdatePlan, "activation" | "needsHostOff"> {
-  /** Without a target, the BMC tells the component from the image. */
-  readonly target?: "system" | "bios" | "manager" | { readonly in: "inventory" | "chassis"; readonly id: string };
+  /**
+   * `none`: the BMC tells the component from the image. That is also the default, unless the BMC manages several systems. `bios-entry`: the
+   * entry of the firmware inventory that holds the system's BIOS. `inventory`: the entry with this id.
+   */
+  readonly target?: "none" | "system" | "bios" | "manager" | "bios-entry" | { readonly inventory: string };
   readonly parameters?: Fields;
   /** Further parameters if the system has a TPM. */
   readonly withTpm?: Fields;
@@ -61,34 +64,45 @@ export const hpeFirmware: FirmwareQuirks = {
   ],
 };
 
-/** GB200 and GB300 trays, whoever sells them (libredfish nvidia_gbx00.rs). */
+/** GB200 and GB300 trays, whoever sells them (libredfish nvidia_gbx00.rs). A GB200 rejects its chassis as the target. */
 const graceTray: Recipe = {
   model: /^GB\d* ?NVL/i,
   methods: ["push"],
   bios: "its UEFI is part of the HGX bundle, which needs an auxiliary power cycle",
-  bmc: { target: { in: "chassis", id: "BMC_0" }, activation: "bmc-restart" },
+  bmc: { target: "none", activation: "bmc-restart" },
 };
 
 const blueField: Recipe = { model: /^BlueField/i, methods: [], bios: "it is a DPU", bmc: "it is a DPU" };
 
-/** X12 and X13 (libredfish supermicro.rs, bmclib x12.go). Without the Preserve flags an update restores the factory settings. */
+/** Without the Preserve flags an update restores the factory settings. */
+const supermicroBoard = (flags: readonly string[]): Recipe => ({
+  methods: ["push"],
+  bios: {
+    target: "bios",
+    parameters: { ...immediate, Oem: { Supermicro: { BIOS: Object.fromEntries(flags.map((flag) => [`Preserve${flag}`, true])) } } },
+    activation: "host-restart",
+  },
+  bmc: {
+    target: "manager",
+    parameters: { ...immediate, Oem: { Supermicro: { BMC: { PreserveCfg: true, PreserveSdr: true, PreserveSsl: true } } } },
+    activation: "automatic",
+  },
+});
+
+const olderFlags = ["ME", "NVRAM", "SMBIOS"];
+const newerFlags = ["OA", "SETUPCONF", "SETUPPWD", "SECBOOTKEY", "BOOTCONF"];
+
+/**
+ * X12 and X13 (libredfish supermicro.rs; bmclib x12.go and x13.go). Boards differ in their flags and do not list them. Other boards get
+ * all, like bmclib's X12STH-SYS: a rejected request changes nothing, but a missing flag may erase the Secure Boot keys.
+ */
 export const supermicroFirmware: FirmwareQuirks = {
   firstTask: /^(BIOS|BMC) Verify$/,
   recipes: [
     graceTray,
-    {
-      methods: ["push"],
-      bios: {
-        target: "bios",
-        parameters: { ...immediate, Oem: { Supermicro: { BIOS: { PreserveME: true, PreserveNVRAM: true, PreserveSMBIOS: true } } } },
-        activation: "host-restart",
-      },
-      bmc: {
-        target: "manager",
-        parameters: { ...immediate, Oem: { Supermicro: { BMC: { PreserveCfg: true, PreserveSdr: true, PreserveSsl: true } } } },
-        activation: "automatic",
-      },
-    },
+    { model: /^X12SPO-NTF/i, ...supermicroBoard([...olderFlags, "BOOTCONF"]) },
+    { model: /^X13DEM/i, ...supermicroBoard(["SMBIOS", ...newerFlags]) },
+    supermicroBoard([...olderFlags, ...newerFlags]),
   ],
 };
 
@@ -103,14 +117,14 @@ export const lenovoFirmware: FirmwareQuirks = {
   ],
 };
 
-/** bmcweb (its update_service.hpp; bmclib providers/openbmc). The manager as target means the BMC's own image. */
+/** bmcweb (its update_service.hpp; bmclib providers/openbmc). The manager as target means the BMC's own image. A BIOS needs its entry. */
 export const openbmcFirmware: FirmwareQuirks = {
   recipes: [
     graceTray,
     blueField,
     {
       methods: ["push"],
-      bios: { parameters: immediate, activation: "host-restart", needsHostOff: true },
+      bios: { target: "bios-entry", parameters: immediate, activation: "host-restart", needsHostOff: true },
       bmc: { target: "manager", parameters: immediate, activation: "automatic" },
     },
   ],
@@ -122,8 +136,8 @@ export const amiFirmware: FirmwareQuirks = {
     {
       model: /^DGX ?H100/i,
       methods: ["push"],
-      bios: { target: { in: "inventory", id: "HostBIOS_0" }, activation: "host-restart" },
-      bmc: { target: { in: "inventory", id: "HostBMC_0" }, activation: "bmc-restart" },
+      bios: { target: { inventory: "HostBIOS_0" }, activation: "host-restart" },
+      bmc: { target: { inventory: "HostBMC_0" }, activation: "bmc-restart" },
     },
   ],
 };

@@ -2,7 +2,6 @@ import { present } from "#events";
 import { type Fields, fields, link, list, numeric, text } from "../../fields.ts";
 import type { FirmwareTask } from "../../firmware/port.ts";
 import { idOf } from "../paths.ts";
-import { awaitsRestart, isUpdateTask } from "../updates.ts";
 import type { Quirks } from "../vendors.ts";
 
 type State = FirmwareTask["state"];
@@ -14,6 +13,22 @@ const states = new Map<string | undefined, State>([
   ...["Error", "Failed", "CompletedWithErrors", "RebootFailed"].map((name) => [name, "failed"] as const),
   ...["Scheduled", "RebootPending", "PendingActivation"].map((name) => [name, "staged"] as const),
 ]);
+
+/** Nothing is written in these states, but that may begin without a restart. */
+const queued: readonly (string | undefined)[] = [undefined, "Pending", "Suspended", "Interrupted", "Downloaded"];
+
+/** Ids in DMTF's message registries which say that a task waits for a restart. */
+const awaitsRestart = /\.(AwaitToUpdate|AwaitToActivate|ResetRequired|TaskPaused)$/;
+
+export const updateWords = /updat(e|ing)|firmware|flash|(bios|bmc) verify/i;
+
+/** Redfish gives tasks no type, so their wording is all there is. */
+function isUpdateTask(task: Fields): boolean {
+  const messages = list(task, "Messages").flatMap((message) => [text(message, "Message"), text(message, "MessageId")]);
+  return [text(task, "Name"), text(task, "Payload", "TargetUri"), ...messages].some((words) => updateWords.test(words ?? ""));
+}
+
+export const hasState = (body: unknown): boolean => ["TaskState", "JobState", "State"].some((name) => text(body, name) !== undefined);
 
 export const isUnfinished = ({ state }: FirmwareTask): boolean => state === "running" || state === "staged";
 
@@ -40,9 +55,10 @@ export function taskOf(body: Fields, kind: FirmwareTask["kind"], quirks: Quirks)
   const messageId = text(message, "MessageId") ?? "";
 
   let state: State = states.get(word) ?? "running";
+  // A running task may say this about one component while it writes the next.
   const isWaiting = text(body, "State") === "Pending" || (word !== "Running" && awaitsRestart.test(messageId));
   if (state === "running" && isWaiting) state = "staged";
-  if (state === "done" && text(body, "TaskStatus") === "Critical") state = "failed";
+  if (state === "done" && (text(body, "TaskStatus") ?? text(body, "JobStatus")) === "Critical") state = "failed";
   if (state === "staged" && quirks.firmware?.stuckJob?.test(messageId)) state = "failed";
 
   // The id of a job is never used again, and its start time changes when it runs.
@@ -50,8 +66,9 @@ export function taskOf(body: Fields, kind: FirmwareTask["kind"], quirks: Quirks)
   return {
     id: text(body, "Id") ?? idOf(link(body) ?? ""),
     kind,
-    name: text(body, "Name")?.slice(0, 100) ?? "unnamed task",
+    name: text(body, "Name")?.slice(0, 100) ?? (kind === "update" ? "firmware update" : "unnamed task"),
     state,
+    ...(state === "running" && queued.includes(word) && { isQueued: true }),
     raw: rawOf(word, text(message, "Message") ?? messageId),
     ...present({ startedAt, percent: numeric(job, "PercentComplete") }),
   };
@@ -65,19 +82,31 @@ const rawOf = (word = "no state", message = ""): string => withoutSecret(message
 /** The start of the id of a task that stands for the state of the UpdateService. */
 export const serviceTaskId = "update-service";
 
-/** An iLO has a state in place of a task. It rests at the result of the last update, so each state counts as another task. */
-export function serviceTaskOf(updates: Fields, { updating }: Quirks): FirmwareTask | undefined {
-  const own = updating && text(updates, ...updating.path);
-  const word = text(updates, "Status", "State") === "Updating" ? "Updating" : own;
-  if (word === undefined || word === "Idle") return undefined;
-  const details = fields(updates, ...(updating?.path.slice(0, -1) ?? []));
-  const state = states.get(word) ?? "running";
+/** What the UpdateService says that it is doing. */
+export function serviceStateOf(updates: Fields, system: Fields, { updating = [] }: Quirks): string | undefined {
+  const own = updating.map((path) => text(updates, ...path)).find((word) => word !== undefined);
+  const isUpdating = [updates, system].some((resource) => text(resource, "Status", "State") === "Updating");
+  return isUpdating && stateOfService(own) !== "running" ? "Updating" : own;
+}
+
+/** AMI writes sentences, such as "Failed when Preparing Flash Device Area." An unfamiliar one counts as running. */
+function stateOfService(words: string | undefined): State | undefined {
+  if (words === undefined || /^(idle|none|ready)\b/i.test(words)) return undefined;
+  if (/fail|error|abort|cancel/i.test(words)) return "failed";
+  return /^(complete|success)/i.test(words) ? "done" : "running";
+}
+
+/** iLO and AMI have a state in place of a task. It rests at the result of the last update, so each state counts as another task. */
+export function serviceTaskOf(words: string | undefined, updates: Fields, { updating = [] }: Quirks): FirmwareTask | undefined {
+  const state = stateOfService(words);
+  if (state === undefined) return undefined;
+  const details = fields(updates, ...(updating[0]?.slice(0, -1) ?? []));
   return {
     id: `${serviceTaskId}/${state}`,
     kind: "update",
     name: "firmware update",
     state,
-    raw: rawOf(word, text(details, "Result", "MessageId")),
+    raw: rawOf(words, text(details, "Result", "MessageId")),
     ...present({ percent: numeric(details, "FlashProgressPercent") }),
   };
 }

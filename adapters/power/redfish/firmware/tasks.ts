@@ -1,37 +1,23 @@
 import { DeviceError, present } from "#events";
-import { type Fields, fields, link, list, pathOf, text, texts } from "../../fields.ts";
+import { type Fields, fields, link, pathOf } from "../../fields.ts";
 import type { FirmwareTask, TaskQuery, TaskRef } from "../../firmware/port.ts";
 import { isRefusal } from "../client.ts";
 import { maxMembers, pagesOf } from "../collection.ts";
 import { idOf } from "../paths.ts";
 import { type Reply, statusOfError } from "../reply.ts";
 import { type Reading, readIfThere } from "./context.ts";
-import { isUnfinished, kindOf, serviceTaskId, serviceTaskOf, taskOf } from "./task-state.ts";
+import { jobPathOf, listTasks, type TaskSource, withJob } from "./task-list.ts";
+import { hasState, isUnfinished, serviceTaskId, taskOf } from "./task-state.ts";
 
-const hasState = (body: unknown): boolean => ["TaskState", "JobState", "State"].some((name) => text(body, name) !== undefined);
-
-/** Reads every task and job. `readUpdates` reads only the newest, because a power cut waits for it. */
+/** Reads every task and job. Throws if one cannot be read. */
 export async function readTasks(reading: Reading): Promise<FirmwareTask[]> {
-  const { service } = reading;
-  const { quirks } = service;
-  const updates = await readIfThere(reading, service.updates);
-  const jobs = quirks.firmware?.jobs;
-  const collections = [
-    link(await readIfThere(reading, service.tasks), "Tasks"),
-    quirks.updateQueue && link(updates, ...quirks.updateQueue),
-    jobs && link(await readIfThere(reading, service.manager), ...jobs),
-  ];
-  const found = new Map<string, FirmwareTask>();
-  for (const collection of collections) {
-    for (const body of collection === undefined ? [] : await readMembers(reading, collection)) {
-      const kind = kindOf(body, quirks);
-      const task = kind && taskOf(await withJob(reading, body), kind, quirks);
-      // A job replaces its task, but hides no failure.
-      if (task && found.get(task.id)?.state !== "failed") found.set(task.id, task);
-    }
-  }
-  const ofService = serviceTaskOf(updates, quirks);
-  return [...found.values(), ...(ofService ? [ofService] : [])];
+  const source: TaskSource = {
+    isQuick: false,
+    one: (path) => readIfThere(reading, path),
+    members: (collection) => readMembers(reading, collection),
+    newest: (paths) => paths,
+  };
+  return (await listTasks(source, reading.service, reading.system)).tasks;
 }
 
 async function readMembers(reading: Reading, collection: string, expand: string = reading.service.expand): Promise<Fields[]> {
@@ -45,13 +31,6 @@ async function readMembers(reading: Reading, collection: string, expand: string 
     if (statusOfError(error) !== 404) throw error;
   }
   return found;
-}
-
-/** A task may end by handing its work to a job (DMTF's Update registry). The job's state then counts. */
-async function withJob(reading: Reading, task: Fields): Promise<Fields> {
-  const handover = list(task, "Messages").find((message) => text(message, "MessageId")?.endsWith(".OperationTransitionedToJob"));
-  const { JobState, JobStatus, Messages, PercentComplete } = await readIfThere(reading, pathOf(texts(handover, "MessageArgs")[0]));
-  return JobState === undefined ? task : { ...task, JobState, TaskStatus: JobStatus, Messages, PercentComplete };
 }
 
 /** Throws `LO_BMC_BUSY` (effect none) if a task is unfinished. */
@@ -105,7 +84,8 @@ export async function findTask(reading: Reading, { before, kind, task }: TaskQue
 
 /** A task that is in no collection, or whose wording does not say what it does. */
 async function readUnlisted(reading: Reading, task: TaskRef, kind: FirmwareTask["kind"]): Promise<FirmwareTask | undefined> {
-  const body = await readIfThere(reading, task.path);
-  const found = hasState(body) ? taskOf(await withJob(reading, body), kind, reading.service.quirks) : undefined;
+  const own = await readIfThere(reading, task.path);
+  const body = withJob(own, await readIfThere(reading, jobPathOf(own)));
+  const found = body && hasState(body) ? taskOf(body, kind, reading.service.quirks) : undefined;
   return found && isSameTask(task, found) ? found : undefined;
 }

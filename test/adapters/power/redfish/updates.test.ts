@@ -6,10 +6,18 @@ import { replayed } from "./replayed.ts";
 
 async function activityOf(Manufacturer: string, resources: Parameters<typeof sample>[1], status?: number): Promise<Activity> {
   const recording = sample({ Manufacturer }, { TaskService: { Tasks: ref("Tasks") }, ...resources });
-  Object.assign(recording.resources["/redfish/v1"] ?? {}, { Tasks: ref("TaskService"), UpdateService: ref("UpdateService") });
+  Object.assign(recording.resources["/redfish/v1"] ?? {}, {
+    Tasks: ref("TaskService"),
+    JobService: ref("JobService"),
+    UpdateService: ref("UpdateService"),
+  });
   const { bmc, power } = await replayed(recording);
   bmc.intercept = ({ url }) => (status && String(url).endsWith("/Tasks") ? problem(status, "GeneralError") : undefined);
-  return power.activity();
+  const activity = await power.activity();
+  // Lightsout's own updates must wait for everything that the guard sees.
+  const open = status ? undefined : (await power.firmware?.tasks())?.filter(({ state }) => state === "running" || state === "staged");
+  if (open) expect(open.length > 0).toBe(activity.firmwareUpdate || activity.stagedUpdate !== undefined);
+  return activity;
 }
 
 const Name = "Firmware Update: BIOS";
@@ -29,6 +37,8 @@ test.each([
   ["staged", { TaskState: "Pending" }],
   ["staged", { TaskState: "Starting", ...awaiting }],
   ["running", { TaskState: "Running", ...awaiting }],
+  ["running", { TaskState: "Unfamiliar" }],
+  ["staged", { TaskState: "Starting", ...job("Downloaded") }],
   ["absent", { TaskState: "Exception" }],
   ["absent", { TaskState: "Running", Name: "Export: Server Configuration Profile" }],
 ] as const)("an update is %s with the task %j", async (phase, task) => {
@@ -58,4 +68,30 @@ test.each([
   [403, undefined],
 ])("if the tasks answer %i, updatesUnknown is %s", async (status, expected) => {
   expect((await activityOf("Lenovo", {}, status)).updatesUnknown).toBe(expected);
+});
+
+const handover = { MessageId: "Update.1.0.OperationTransitionedToJob", MessageArgs: [ref("Jobs/1")["@odata.id"]] };
+const handedOver = { Tasks: listing("Tasks/1"), "Tasks/1": { Name: "Task 0c1d", TaskState: "Completed", Messages: [handover] } };
+const listedJobs = {
+  JobService: { Jobs: ref("Jobs") },
+  Jobs: listing("Jobs/PowerOn", "Jobs/1"),
+  "Jobs/PowerOn": { Name: "Power On", JobState: "Suspended" },
+};
+
+test.each([
+  ["running", "Lenovo", "Running", { ...handedOver, ...listedJobs }],
+  ["running", "Lenovo", "Running", listedJobs],
+  ["running", "Contoso", "Running", handedOver],
+  ["staged", "Lenovo", "Pending", { ...handedOver, ...listedJobs }],
+  ["absent", "Lenovo", "Completed", { ...handedOver, ...listedJobs }],
+] as const)("an update is %s if a job of a %s is %s (case %#)", async (phase, vendor, JobState, resources) => {
+  expect(summary(await activityOf(vendor, { ...resources, "Jobs/1": { Name, JobState } }))).toEqual(expected[phase]);
+});
+
+test.each([
+  ...["Preparing", "Downloading", "VerifyingFirmware", "Flashing", "Unfamiliar"].map((status) => [status, true] as const),
+  ...["", null, "Completed", "Failed when Preparing Flash Device Area."].map((status) => [status, false] as const),
+])("with AMI's status %j, a flash is running: %s", async (UpdateStatus, isRunning) => {
+  for (const Oem of [{ AMIUpdateService: { UpdateInformation: { UpdateStatus } } }, { Ami: { UpdateStatus } }])
+    expect((await activityOf("AMI", { UpdateService: { Oem } })).firmwareUpdate).toBe(isRunning);
 });

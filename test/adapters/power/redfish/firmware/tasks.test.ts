@@ -100,6 +100,8 @@ test("a task that has handed its work to a job runs as long as that job", async 
   expect(await state()).toBe("running");
   bodies.set(job, { JobState: "Completed", JobStatus: "Critical" });
   expect(await state()).toBe("failed");
+  bodies.delete(job);
+  expect(await state()).toBeUndefined();
 });
 
 test("the client follows a BMC that returns and fails again", async () => {
