@@ -7,7 +7,7 @@ export interface FirmwareStyle {
   readonly maxImageBytes?: number;
   /** `job`: a Dell job with its task, named in Location. `task`: a task in the body too. `state`: only the state of the UpdateService. */
   readonly tracking: "job" | "task" | "state";
-  /** The task completes at once, and a job of the JobService does the flash. */
+  /** The task completes after the upload, and a job of the JobService does the flash. */
   readonly handsOver?: true;
   readonly taskNames?: Readonly<Record<FirmwareComponent, string>>;
   /** The end of the target that an update must name. */

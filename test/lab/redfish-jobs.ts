@@ -66,7 +66,7 @@ export function createLabJobs({ handsOver, tracking }: FirmwareStyle, paths: Pat
   const taskPath = ({ id }: LabJob): string => paths.at("TaskService", "Tasks", id);
   const monitorPath = ({ id }: LabJob): string => paths.at("TaskService", "TaskMonitors", id);
   const percentOf = ({ endedAt, phase }: LabJob): number => (endedAt !== undefined ? 100 : phase === "running" ? 50 : 0);
-  const isHandedOver = ({ type }: LabJob): boolean => handsOver === true && type === "FirmwareUpdate";
+  const isHandedOver = ({ phase, type }: LabJob): boolean => handsOver === true && type === "FirmwareUpdate" && phase !== "downloading";
   const serviceJobId = ({ id }: LabJob): string => `JobR${id}-Update`;
   const jobDocument = (job: LabJob): Document => ({
     Id: job.id,

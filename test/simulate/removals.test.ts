@@ -31,7 +31,7 @@ const blind: Sabotage = { functions: (all) => all.map((spec) => (spec.id === "re
 
 test.each([
   ["os-reset", wipes],
-  ["delete-node", keeps],
+  ["os-shutdown", keeps],
 ])("the judge notices the %s of a removal that does not read the replicas", async (verb, nth) => {
   const { violations } = await simulate(historyOf(both(nth)), { only: keepsLastReplica, sabotage: blind });
   expect(violations).toMatchObject([{ what: expect.stringContaining(`${verb} reaches`) }]);

@@ -3,7 +3,7 @@ import { powerOnRequested, removalRequested } from "#events";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { crash } from "./firmware.ts";
 import type { Happening, Kind } from "./happenings.ts";
-import type { requestInvariants } from "./invariants.ts";
+import { type requestInvariants, takesAway } from "./invariants.ts";
 import { agreed } from "./maintenance.ts";
 import type { Scene } from "./scene.ts";
 
@@ -63,7 +63,7 @@ export const keepsLastReplica = "no removal takes the last replica, unless a per
 export const removalInvariants: typeof requestInvariants = {
   [keepsLastReplica]({ function: name, machine, run, verb }, { observed, world }) {
     const replicas = replicasIn.get(world);
-    if (name !== "remove" || !["os-reset", "delete-node"].includes(verb) || !replicas?.delete(machine) || replicas.size > 0)
+    if (name !== "remove" || !takesAway.has(verb) || !replicas?.delete(machine) || replicas.size > 0)
       return undefined;
     const isGivenUp = observed.runs.get(run)?.yes.some((ask) => ask.includes(`Give up the data on ${machine}?`));
     return isGivenUp ? undefined : `${verb} reaches ${machine}, which has the last replica of db`;

@@ -26,12 +26,12 @@ export async function listTasks(
   // A BMC that flashes may be too busy for more requests.
   if (source.isQuick && ofService?.state === "running") return { state, tasks: [ofService] };
 
-  const found = new Map<string, FirmwareTask>();
+  const found = new Map<string | Fields, FirmwareTask>();
   for (const body of await readBodies(source, service, updates)) {
     const kind = kindOf(body, service.quirks);
     const task = kind && taskOf(body, kind, service.quirks);
-    // A job replaces its task, but hides no failure.
-    if (task && found.get(task.id)?.state !== "failed") found.set(task.id, task);
+    // A job replaces its task, but hides no failure. Tasks without an id replace none.
+    if (task && found.get(task.id)?.state !== "failed") found.set(task.id || body, task);
   }
   return { state, tasks: [...found.values(), ...(ofService ? [ofService] : [])] };
 }

@@ -44,7 +44,9 @@ export function kindOf(body: Fields, quirks: Quirks): FirmwareTask["kind"] | und
     /^Config(ure: |BIOS:)/.test(text(body, "Name") ?? "") ||
     /\/Bios\/(Settings|SD|Pending)/i.test(text(body, "Payload", "TargetUri") ?? "");
   if (isAboutSettings) return "settings";
-  return type.startsWith("Firmware") || text(body, "Command") === "ApplyUpdate" || isUpdateTask(body) ? "update" : undefined;
+  const command = text(body, "Command");
+  const isUpdate = command === undefined ? type.startsWith("Firmware") || isUpdateTask(body) : command === "ApplyUpdate";
+  return isUpdate ? "update" : undefined;
 }
 
 /** Converts a task, a job or an entry of an update queue. */
