@@ -49,10 +49,9 @@ export async function compareFirmware(machine: string, { inventory, power }: Rea
 
 /** The current and the pending BIOS settings. Both are empty if the BMC shows none. */
 export async function readBios(firmware: Firmware | undefined, signal: AbortSignal): Promise<Omit<BiosState, "messages">> {
-  const state = await firmware?.bios(signal).catch(ignoreUnsupported);
-  return state ?? { attributes: {}, pending: {}, isPendingUnknown: true };
-}
-
-export function ignoreUnsupported(error: unknown): undefined {
-  if (!(error instanceof UnsupportedError)) throw error;
+  const state = await firmware?.bios(signal).catch((error: unknown) => {
+    if (error instanceof UnsupportedError) return undefined;
+    throw error;
+  });
+  return state ?? { attributes: {}, pending: {} };
 }

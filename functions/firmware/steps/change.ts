@@ -88,7 +88,7 @@ export async function requireIdle(
   const { attributes, isPendingUnknown, pending } = await readBios(firmware, signal);
   const others = Object.keys(pending).filter((name) => pending[name] !== settings[name]);
   if (others.length > 0) throw new RefusedError(`${machine} has pending BIOS settings that are not declared: ${listed(others)}`, { hint });
-  return { tasks, unread: isPendingUnknown && (Object.keys(attributes).length === 0 ? "settings" : "pending") };
+  return { tasks, unread: Object.keys(attributes).length === 0 ? "settings" : isPendingUnknown && "pending" };
 }
 
 async function readSealing(machine: string, { configs, talos }: ChangePorts, signal: AbortSignal): Promise<Pick<FirmwareChange, "tpm">> {

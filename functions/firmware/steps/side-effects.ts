@@ -1,13 +1,17 @@
 import type { BiosSettings } from "#adapters/power/firmware/port.ts";
-import { type Step, TerminalError } from "#events";
+import { type Step, TerminalError, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
-import { firmwareOf, ignoreUnsupported, readBios } from "../read.ts";
+import { firmwareOf, readBios } from "../read.ts";
 import type { FirmwareChange } from "../rules/change.ts";
 import { findSideEffects, type SideEffect, sideEffectsText } from "../rules/side-effects.ts";
 
 type ReadPorts = Pick<Ports, "inventory" | "power">;
 
 const patiently = { timeout: "2m", attempts: 10 } as const;
+
+function ignoreUnsupported(error: unknown): undefined {
+  if (!(error instanceof UnsupportedError)) throw error;
+}
 
 /** Runs `flash` and then `restore`, which sets the declared settings. Fails if the new BIOS has changed any other setting. */
 export async function keepingSettings(
