@@ -1,30 +1,10 @@
-import type { Config } from "#config/schema/schema.ts";
 import { firmwareRolloutRequested, runCancelRequested } from "#events";
-import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
+import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import { type requestInvariants, takesAway } from "./invariants.ts";
 import { agreed } from "./maintenance.ts";
 import { answer } from "./people.ts";
 import type { Scene } from "./scene.ts";
-
-const model = "Box";
-const bios = { version: "2.0.0", image: { file: "/images/bios.bin", sha256: "b".repeat(64) } };
-const bmc = { version: "7.10", image: { file: "/images/bmc.bin", sha256: "c".repeat(64) } };
-const settings = { SriovGlobalEnable: "Disabled" };
-
-/** Declares the firmware that `prepareFirmware` gives every machine. */
-export const withFirmware = (config: Config): Config => ({
-  ...config,
-  machines: config.machines.map((machine) => (machine.bmc ? { ...machine, firmware: [{ model, bios, bmc, settings }] } : machine)),
-});
-
-export function prepareFirmware(world: FakeWorld): void {
-  for (const box of world.machines()) {
-    box.bmc.identity = { ...box.bmc.identity, model, firmware: bmc.version };
-    box.firmware.bios = bios.version;
-    for (const { image, version } of [bios, bmc]) box.firmware.images.set(image.sha256, version);
-  }
-}
 
 const oldBios = ({ firmware }: FakeMachine) => Object.assign(firmware, { bios: "1.0.0" });
 const oldBmc = ({ bmc }: FakeMachine) => Object.assign(bmc, { identity: { ...bmc.identity, firmware: "6.00" } });

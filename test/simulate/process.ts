@@ -38,7 +38,7 @@ import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/controller.ts";
 import { alertmanager } from "./alerts.ts";
-import { withFirmware } from "./firmware.ts";
+import { withFirmware } from "./firmware-site.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, plainPoolsYaml, poolYaml } from "./pool.ts";
