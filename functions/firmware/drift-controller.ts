@@ -19,6 +19,7 @@ import type { Ports } from "../define.ts";
 import { declarationOf, type FirmwareDrift, firmwareDriftRecord, storeDrift } from "./drift-records.ts";
 import { driftProblems, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
+import { flashRecord } from "./records.ts";
 
 const everyMs = 60_000;
 const readEveryMs = 60 * 60_000;
@@ -32,7 +33,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
     .machines()
     .filter(({ bmc, firmware }) => bmc && firmware)
     .map((machine) => ({ machine, token: encodeToken(machine.name), declaration: declarationOf(machine) }));
-  const keys = new Set(watched.map(({ machine }) => firmwareDriftRecord.key(machine.name)));
+  const keys = new Set(watched.flatMap(({ machine: { name } }) => [firmwareDriftRecord.key(name), flashRecord.key(name)]));
 
   /** The machines that are not removed, each with its comparison if that was of the present declaration. */
   const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
@@ -83,7 +84,12 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
           runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key),
         );
         const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
-        return [...unmatched, ...driftProblems(idle)];
+        const seen = await bucketCopy(picture, "seen");
+        const hasUpdate = ({ name }: Machine): boolean => {
+          const { boot, running, staged } = flashRecord.in(seen, name) ?? {};
+          return (boot ?? running ?? staged) !== undefined;
+        };
+        return [...unmatched, ...driftProblems(idle.map((one) => ({ ...one, hasUpdate: hasUpdate(one.machine) })))];
       },
     },
   );

@@ -3,7 +3,8 @@ import { lightsout, listed, type Problem } from "#events";
 import type { FirmwareDrift } from "./drift-records.ts";
 import { differencesText } from "./rules/declared.ts";
 
-type Compared = FirmwareDrift & { readonly machine: Machine };
+/** `hasUpdate`: an update is staged or unfinished, so a rollout would be refused. */
+type Compared = FirmwareDrift & { readonly machine: Machine; readonly hasUpdate?: boolean };
 
 const maxNamed = 20;
 /** Long enough for two more readings. */
@@ -20,10 +21,12 @@ function differing(pool: string, all: readonly Compared[]): Problem[] {
   const [first] = some;
   if (!first) return [];
   const machines = namesOf(some);
-  const fixable = namesOf(some.filter(({ differences }) => differences.some(({ isManual }) => !isManual)));
+  const fixable = namesOf(some.filter(({ differences, hasUpdate }) => !hasUpdate && differences.some(({ isManual }) => !isManual)));
   const update = fixable.length > maxNamed ? lightsout("firmware", undefined, "--pool", pool) : lightsout("firmware", ...fixable);
   const manual = {
-    hands: "Declare an image, correct firmware: in lightsout.yaml, or use the vendor's tools",
+    hands: first.hasUpdate
+      ? "Let the update on the BMC finish. If it is staged, apply it with a power cycle, or delete its job"
+      : "Declare an image, correct firmware: in lightsout.yaml, or use the vendor's tools",
     commands: [lightsout("drift", ...machines.slice(0, maxNamed), "--wait")],
   };
   return [

@@ -116,10 +116,12 @@ export function firmwareGuard(
       // An update may have been staged while the machine was off.
       if (verb === "power-on" && observed.is !== "done" && !planned && !intent.hasCut) await read(intent);
       if (!concerns(intent)) {
-        const record = bootsUnasked(intent) ? await recordOf(machine) : undefined;
+        const isStart = verb === "power-on" && observed.is !== "done";
+        const record = isStart || bootsUnasked(intent) ? await recordOf(machine) : undefined;
         if (!record?.abandoned) return allow("this action cannot interrupt a flash");
         // Some BMCs flash a BIOS only while the machine is off.
-        return record.running ? wait(flashText(record)) : askIfAbandoned(intent, record, allow("no update is staged"));
+        const mayBeWriting = record.running !== undefined && record.staged === undefined;
+        return askIfAbandoned(intent, record, mayBeWriting ? judge(intent, record) : allow(`"${record.abandoned.name}" is only staged`));
       }
       // Lists read no device. The plan of a revival has just waited for the BMC, and in a recovery the guard `lost` has just read it.
       const usesRecord =

@@ -25,8 +25,11 @@ test.each([
   expect(told).toMatch(/worker-1 firmware-update \w+: finished ok/);
 });
 
-test("a hard power cycle is refused during the flash of a cancelled update", async () => {
-  const { story, violations } = await simulate(historyOf(cutting));
+test.each([
+  ["runs", bios],
+  ["is off", hostOff],
+])("a hard power cycle of a machine that %s is refused during the flash of a cancelled update", async (_, nth) => {
+  const { story, violations } = await simulate({ ...historyOf({ ...cutting, nth }), days: 0.07, operator: true });
   const told = story.join("\n");
   expect(violations, told).toEqual([]);
   expect(told).toMatch(/worker-1 power-cycle \w+: finished refused.*firmware flash/);

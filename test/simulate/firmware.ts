@@ -88,7 +88,7 @@ export const noOwnFlashIsCut = "no request interrupts a flash of Lightsout's, un
 export const firmwareInvariants: typeof requestInvariants = {
   [noOwnFlashIsCut]({ at, function: name, machine, run, verb }, { observed, world }) {
     const box = world.machine(machine);
-    const startsHost = verb === "power-on" && box.power() === "off" && box.firmware.plans.bios.needsHostOff && name === "firmware-update";
+    const startsHost = verb === "power-on" && box.power() === "off" && box.firmware.plans.bios.needsHostOff;
     const interrupts = takesAway.has(verb) || startsHost || ["upgrade", "reset-controller", "flash"].includes(verb);
     if (!interrupts || !isWriting(box, at) || observed.runs.get(run)?.yes.some((ask) => ask.includes(asksAboutFlash))) return undefined;
     return `${verb} of ${name} reaches ${machine} during a flash`;

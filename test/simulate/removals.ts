@@ -63,8 +63,7 @@ export const keepsLastReplica = "no removal takes the last replica, unless a per
 export const removalInvariants: typeof requestInvariants = {
   [keepsLastReplica]({ function: name, machine, run, verb }, { observed, world }) {
     const replicas = replicasIn.get(world);
-    if (name !== "remove" || !takesAway.has(verb) || !replicas?.delete(machine) || replicas.size > 0)
-      return undefined;
+    if (name !== "remove" || !takesAway.has(verb) || !replicas?.delete(machine) || replicas.size > 0) return undefined;
     const isGivenUp = observed.runs.get(run)?.yes.some((ask) => ask.includes(`Give up the data on ${machine}?`));
     return isGivenUp ? undefined : `${verb} reaches ${machine}, which has the last replica of db`;
   },

@@ -65,11 +65,12 @@ function runningAfter({ running }: FlashRecord, activity: Activity, now: number)
 /** The record without its boot and its abandoned update, if the kubelet shows that the boot is over. */
 export function afterNode(record: FlashRecord, node: NodeView | undefined, now: number): FlashRecord {
   if (node?.ready !== "true" && node?.ready !== "false") return record;
-  const { abandoned, boot, staged } = record;
+  const { abandoned, boot, running, staged } = record;
   const hasBootedSince = (bootId: string | undefined): boolean => bootId !== undefined && node.bootID !== bootId;
   const isOver = boot !== undefined && (hasBootedSince(boot.bootId) || now - boot.since >= staleNodeMs);
-  // A kexec changes the boot id, and leaves the update staged.
-  const isApplied = staged === undefined && (hasBootedSince(abandoned?.bootId) || (isOver && abandoned?.bootId === undefined));
+  // A kexec, or a boot before the image was written, changes the boot id and applies nothing.
+  const isPending = staged !== undefined || running !== undefined;
+  const isApplied = !isPending && (hasBootedSince(abandoned?.bootId) || (isOver && abandoned?.bootId === undefined));
   return { ...record, boot: isOver ? undefined : boot, abandoned: isApplied ? undefined : abandoned };
 }
 
