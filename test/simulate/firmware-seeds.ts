@@ -5,7 +5,7 @@ import { holders, inRemovals } from "./removals.ts";
 import type { History } from "./simulation.ts";
 
 /** The histories of lower seeds stay as they are. */
-const firstWithFirmware = 4_000_000;
+const firstWithFirmware = 5_000_000;
 
 /** Gives the seeds with maintenance firmware rollouts and removals, with their own dice. Half of them come just before another happening. */
 export function withFirmwareAndRemovals(history: History): History {

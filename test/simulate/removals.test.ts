@@ -38,6 +38,6 @@ test.each([
 });
 
 test("random histories of the newest seeds have firmware rollouts and removals", () => {
-  const kinds = wholeHistoryOf(4_000_000, 30).happenings.map(({ what }) => what);
+  const kinds = wholeHistoryOf(5_000_000, 30).happenings.map(({ what }) => what);
   expect(kinds).toEqual(expect.arrayContaining(["firmware rollout with a crash", "removal with a crash", "removal of both replicas"]));
 });

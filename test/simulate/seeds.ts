@@ -16,6 +16,7 @@ import {
   withSystems,
 } from "./happenings.ts";
 import { withFaultyBmcs, withOwnFunctions, withPredictions, withSpentBudgets } from "./predicted-faults.ts";
+import { withQuorumLoss } from "./quorum-loss.ts";
 import { withRollouts } from "./rollouts.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
@@ -43,6 +44,7 @@ const additions: readonly ((history: History) => History)[] = [
   withFaultyBmcs,
   withSpentBudgets,
   withPredictions,
+  withQuorumLoss,
   withFirmwareAndRemovals,
 ];
 
