@@ -8,6 +8,7 @@ import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
 import { inFaultyBmcs } from "./faulty-bmcs.ts";
 import { inFaultyFunctions } from "./faulty-functions.ts";
+import { inFirmware } from "./firmware.ts";
 import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
@@ -21,6 +22,7 @@ import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { againstProof } from "./proof.ts";
 import { withoutQuorum } from "./quorum-loss.ts";
+import { inRemovals } from "./removals.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -84,6 +86,8 @@ const kinds = {
   ...bySensors,
   ...inFaultyFunctions,
   ...inFaultyBmcs,
+  ...inFirmware,
+  ...inRemovals,
 };
 export type What = keyof typeof kinds;
 

@@ -38,6 +38,7 @@ import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/controller.ts";
 import { alertmanager } from "./alerts.ts";
+import { withFirmware } from "./firmware-site.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, plainPoolsYaml, poolYaml } from "./pool.ts";
@@ -74,6 +75,7 @@ type Shape = {
   readonly repair?: Repairs;
   readonly checks?: boolean;
   readonly fastPaths?: boolean;
+  readonly firmware?: boolean;
 };
 
 const known = new Map<string, Config>();
@@ -88,7 +90,8 @@ export function configOf(site: Shape, changes = 0): Config {
   const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
-  return withControlPlanes(site.fastPaths ? withCutRestarting(config) : config, site);
+  const declared = site.firmware ? withFirmware(config) : config;
+  return withControlPlanes(site.fastPaths ? withCutRestarting(declared) : declared, site);
 }
 
 const withControlPlanes = (config: Config, { oneControlPlane, quorumLoss }: Shape): Config => ({

@@ -27,6 +27,8 @@ import { createCues } from "./cues.ts";
 import type { ExceptionCounts, ExceptionName } from "./exceptions.ts";
 import type { PredictionCounts } from "./excuses.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
+import { firmwareInvariants } from "./firmware.ts";
+import { prepareFirmware } from "./firmware-site.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
@@ -47,6 +49,7 @@ import { createPredictionJudge, matchesPrediction } from "./predictions.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { proofInvariants } from "./proof.ts";
 import { quorumLossInvariants } from "./quorum-loss.ts";
+import { prepareRemovals, removalInvariants } from "./removals.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -89,6 +92,10 @@ export interface History {
   readonly maxUnavailable?: number;
   /** Some machines have Secure Boot, an extension or an installer that lightsout.yaml does not know. */
   readonly systems?: boolean;
+  /** Firmware and a BIOS setting are declared for its machines. */
+  readonly firmware?: boolean;
+  /** Two of its workers hold the replicas of a volume. It needs `maintenance`. */
+  readonly removals?: boolean;
   /** Its ordinary workers have a condition and a Job as `checks`. */
   readonly checks?: boolean;
   /** Its boot signals are calibrated, and one worker has `cutRestarting`. It needs the pace `leases`. */
@@ -196,6 +203,8 @@ async function run(history: History, { only, sabotage = {}, settles = true, with
         ...proofInvariants,
         ...budgetInvariants,
         ...othersWorkInvariants,
+        ...firmwareInvariants,
+        ...removalInvariants,
         ...(history.ownFunctions && ownFunctionInvariants(history.maxUnavailable)),
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
@@ -213,6 +222,7 @@ async function run(history: History, { only, sabotage = {}, settles = true, with
   if (history.capacity) preparePool(world);
   if (history.restarts) prepareRestarts(world);
   if (history.systems) prepareSystems(world);
+  if (history.firmware) prepareFirmware(world);
   if (history.lateGpus) for (const { host } of world.machines()) host.gpusLateMs = 12_000;
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
@@ -333,6 +343,7 @@ async function run(history: History, { only, sabotage = {}, settles = true, with
     },
     unfinished: async () => createRuns(store).open(),
   };
+  if (history.removals) prepareRemovals(scene);
   const operator = history.operator ? createOperator(scene, history.happenings, story, (what) => wrong(adviceWorks, what)) : undefined;
   const predictions = history.predictions ? createPredictionJudge(scene, story, (what) => wrong(matchesPrediction, what)) : undefined;
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
