@@ -19,6 +19,8 @@ export interface LedgerEntry extends DesiredPower {
     readonly notBooted?: true;
     /** The machine is up, but has failed its proof. `lightsout check` passes the quarantine, and ends it if all is well. */
     readonly failedCheck?: true;
+    /** The run left the Node cordoned, and someone else has removed that cordon. */
+    readonly lostCordon?: true;
   };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines

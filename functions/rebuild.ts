@@ -5,6 +5,7 @@ import { noteBootId } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
 import { decommission, requireDispensable, requireRebuildable } from "./install/steps/decommission.ts";
+import { withBootedCopy } from "./install/steps/followed.ts";
 import { installMachine, prepareBoot } from "./install/steps/install.ts";
 import { agreeToWipe } from "./install/steps/wipe-question.ts";
 import { passive } from "./rules/traits.ts";
@@ -47,8 +48,9 @@ export default defineRunbook(
       phrases: passive("rebuilt"),
     },
   },
-  async ({ event, step, ports }) => {
-    const { machine } = event.data;
+  async ({ event, step, ports: given }) => {
+    const { lastBooted, machine } = event.data;
+    const ports = lastBooted ? withBootedCopy(given) : given;
     await step.read("its configuration is right", () => requireRebuildable(machine, ports));
     await requireRebuildJobs(machine, step, ports);
     const found = await agreeToWipe(machine, step, ports);

@@ -143,6 +143,8 @@ export interface InitOptions {
   readonly context?: string;
   readonly talosconfig?: string;
   readonly talosContext?: string;
+  /** With `cluster`: saves the machine configurations without a prompt, and sets `talos.follow`. */
+  readonly follow?: boolean;
   /** A subnet to look through, such as `10.0.10.0/24`. */
   readonly scan?: string;
   /** Scans without asking first. It accepts no device. */

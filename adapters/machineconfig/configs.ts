@@ -1,3 +1,4 @@
+import { stat } from "node:fs/promises";
 import { LightsoutError, present } from "#events";
 import { FileError } from "../files/error.ts";
 import { readText } from "../files/read.ts";
@@ -5,11 +6,12 @@ import { withRunningFacts } from "./as-running.ts";
 import { requireNoBlanks } from "./blanks.ts";
 import { checkMachineConfig } from "./check.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
-import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
+import { type ConfigDifference, diffConfig, fingerprint, placeOf } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
 import { createDuplicates, readVirtualAddresses } from "./duplicates.ts";
 import { effectsOf, sealsToTpm } from "./effects.ts";
+import type { FollowedFiles } from "./followed.ts";
 import {
   kubernetesComponents,
   kubernetesImage,
@@ -19,8 +21,9 @@ import {
   withImage,
   withKubernetes,
 } from "./kubernetes.ts";
-import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
+import type { ConfigProblem, Declared, FollowedSystem, MachineConfigs, Stated, Target } from "./port.ts";
 import { redact } from "./redact.ts";
+import { replacedSettings } from "./replaced-settings.ts";
 import { replacementProblems } from "./rules/replaced-installer.ts";
 import { error } from "./rules/rule.ts";
 import { touchesSecret } from "./rules/secrets.ts";
@@ -68,26 +71,32 @@ export interface Declaration {
 type Writers = (file: string) => { readonly message: string; readonly fix: string } | undefined;
 
 /**
- * @param declarationOf returns `undefined` for a machine without a declaration
+ * @param writtenFor returns `undefined` for a machine without a declaration
  * @param options.writers called for every file before it is read: a file that others can change is not used. By default nothing is checked
  */
 export function createMachineConfigs(
-  declarationOf: (machine: string) => Declaration | undefined,
-  { writers = () => undefined }: { writers?: Writers } = {},
+  writtenFor: (machine: string) => Declaration | undefined,
+  { followed, writers = () => undefined }: { followed?: FollowedFiles; writers?: Writers } = {},
 ): MachineConfigs {
-  const of = (machine: string): Declaration & { readonly version: string; readonly schematic: string } => {
-    const declaration = declarationOf(machine);
+  const declarationOf = (machine: string, copy?: Target["copy"]): Declaration | undefined => {
+    const written = writtenFor(machine);
+    return written && followed ? followed.declare(machine, written, copy) : written;
+  };
+  const of = (machine: string, copy?: Target["copy"]): Declaration & { readonly version: string; readonly schematic: string } => {
+    const declaration = declarationOf(machine, copy);
     if (!declaration) throw undeclared(`Talos is not declared for ${machine}`, "talos");
     const { schematic, version } = declaration;
+    if (version === undefined && followed?.has(machine)) throw notSaved(machine);
     if (version === undefined) throw undeclared(`The Talos version of ${machine} is not declared`, "talos.version");
     if (schematic === undefined) throw undeclared(`The schematic of ${machine} is not declared`, "talos.schematic or talos.extensions");
     return { ...declaration, version, schematic };
   };
 
-  const compose = async (machine: string, { met, ...target }: Target = {}, running?: string): Promise<Composed> => {
-    const declaration = { ...of(machine), ...target };
+  const compose = async (machine: string, { copy, met, ...target }: Target = {}, running?: string): Promise<Composed> => {
+    const declaration = { ...of(machine, copy), ...target };
     const { base, kubernetes, patches, role } = declaration;
     if (base === undefined) {
+      if (followed?.has(machine)) throw notSaved(machine);
       throw new LightsoutError("LO_MACHINE_CONFIG", `${machine} has no base configuration`, {
         hint: `Set talos.base.${role === "worker" ? "worker" : "controlPlane"} in lightsout.yaml, or the machine's talos.config`,
       });
@@ -101,17 +110,22 @@ export function createMachineConfigs(
       facts: { ...declaration, installer: installerOf(declaration, declaration.version) },
     });
     const runs = met && running !== undefined ? parseDocuments(running, "the running configuration") : undefined;
-    const documents = kubernetes === undefined ? composed.documents : withAllImages(composed.documents, kubernetes, runs);
+    const documents =
+      kubernetes === undefined
+        ? withVersions(composed.documents, followed?.of(machine).system?.kubernetes)
+        : withAllImages(composed.documents, kubernetes, runs);
     return { ...composed, documents: met && runs ? withRunningFacts(documents, runs, met) : documents };
   };
 
   return {
-    versions: declarationOf,
+    ...(followed && { followed }),
+    versions: (machine) => (followed?.has(machine) ? undefined : writtenFor(machine)),
     digests: createDigests(declarationOf),
     duplicates: createDuplicates(declarationOf),
     virtualAddresses: (machine) => readVirtualAddresses(declarationOf(machine)),
     undeclared: (machine) => (["version", "base", "disk"] as const).filter((key) => declarationOf(machine)?.[key] === undefined),
     has(machine) {
+      if (followed?.of(machine).system) return true;
       const declaration = declarationOf(machine);
       const { installer, schematic } = declaration?.stated ?? declaration ?? {};
       return declaration?.version !== undefined && (schematic ?? installer) !== undefined;
@@ -138,12 +152,13 @@ export function createMachineConfigs(
       const { documents, viaKubernetes } = await compose(machine, target, running);
       return { text: printDocuments(documents), viaKubernetes };
     },
-    async problems(machine) {
+    async problems(machine, target) {
       try {
-        const { documents, replacedInstaller } = await compose(machine);
+        const { documents, replacedInstaller } = await compose(machine, target);
         const declaration = of(machine);
         const installer = installerImage(installerOf(declaration, declaration.version));
-        return [...checkMachineConfig(documents, declaration), ...replacementProblems(replacedInstaller, installer, declaration)];
+        const replaced = followed?.of(machine).latest ? [] : replacementProblems(replacedInstaller, installer, declaration);
+        return [...checkMachineConfig(documents, declaration), ...replaced];
       } catch (thrown) {
         if (thrown instanceof LightsoutError) return [problemOf(thrown)];
         throw thrown;
@@ -152,6 +167,12 @@ export function createMachineConfigs(
     async diff(machine, running, target) {
       const { documents } = await compose(machine, target, running);
       return diffConfig(documents, running).map(inWords);
+    },
+    replacedSettings: async (machine, running, target) =>
+      replacedSettings((await compose(machine, target)).documents, parseDocuments(running, "the running configuration")),
+    async baseChangedAt(machine) {
+      const base = declarationOf(machine)?.base;
+      return base === undefined ? undefined : (await stat(base).catch(() => undefined))?.mtimeMs;
     },
     compare(wanted, running) {
       const differences = diffConfig(wanted, running);
@@ -181,6 +202,13 @@ const withAllImages = (documents: readonly Document[], version: string, running?
     .filter((component) => !running || namesImage(running, component) || namesImage(documents, component))
     .reduce((now, component) => withImage(now, component, version), documents);
 
+/** Each component has its own version, because another tool may be in the middle of an upgrade. */
+const withVersions = (documents: readonly Document[], versions: FollowedSystem["kubernetes"] = {}) =>
+  kubernetesComponents.reduce((now, component) => {
+    const version = versions[component];
+    return version === undefined ? now : withImage(now, component, version);
+  }, documents);
+
 async function read(machine: string, file: string, writers: Writers): Promise<string> {
   const trouble = writers(file);
   if (trouble) throw new LightsoutError("LO_MACHINE_CONFIG", trouble.message, { hint: trouble.fix });
@@ -198,9 +226,6 @@ async function read(machine: string, file: string, writers: Writers): Promise<st
 const problemOf = ({ code, hint, message }: LightsoutError): ConfigProblem =>
   error(code === "LO_NOT_DECLARED" ? "not-declared" : "unreadable", "", message, hint ?? "Correct it");
 
-const placeOf = ({ document, path }: ConfigDifference): string =>
-  [...(document === "v1alpha1" && path !== "" ? [] : [document]), ...(path === "" ? [] : [path])].join(" ");
-
 /** Formats a difference, such as `machine.install.image: declared "…", running "…"`. */
 function inWords(difference: ConfigDifference): string {
   const { declared, is, running } = difference;
@@ -209,6 +234,11 @@ function inWords(difference: ConfigDifference): string {
   if (is === "unwanted") return `${place}: not declared, running ${running}`;
   return `${place}: declared ${declared}, running ${running}`;
 }
+
+const notSaved = (machine: string) =>
+  new LightsoutError("LO_NOT_DECLARED", `${machine} has talos.follow, but its configuration has not been saved yet`, {
+    hint: "It is saved when the machine has been healthy for 10 minutes. For a new or dead machine, set talos.version and talos.config",
+  });
 
 const undeclared = (message: string, key: string) =>
   new LightsoutError("LO_NOT_DECLARED", message, { hint: `Set ${key} in lightsout.yaml, for the machine, its pool or all machines` });

@@ -20,6 +20,10 @@ export interface ConfigDifference {
   readonly running?: string;
 }
 
+/** The key of a difference, with its document unless that is v1alpha1. */
+export const placeOf = ({ document, path }: ConfigDifference): string =>
+  [...(document === "v1alpha1" && path !== "" ? [] : [document]), ...(path === "" ? [] : [path])].join(" ");
+
 /** Keys that identify an item of a list. The first one that an item has is used. */
 const names = ["name", "interface", "deviceSelector", "mountPath", "vlanId", "hostname", "ip", "path"] as const;
 

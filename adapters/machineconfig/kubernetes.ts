@@ -88,8 +88,11 @@ export function kubernetesImage(running: string, component: KubernetesComponent,
 }
 
 /** The version of a component that a running configuration names; `undefined` if it names none. */
-export function kubernetesVersion(running: string, component: KubernetesComponent): string | undefined {
-  const image = imagesIn(parseDocuments(running, "the running configuration"), component, "")?.before ?? "";
+export const kubernetesVersion = (running: string, component: KubernetesComponent): string | undefined =>
+  versionIn(parseDocuments(running, "the running configuration"), component);
+
+export function versionIn(documents: readonly Document[], component: KubernetesComponent): string | undefined {
+  const image = imagesIn(documents, component, "")?.before ?? "";
   return /:(v[^/:@]+?)(?:-fat|-slim)?(?:@|$)/.exec(image)?.[1];
 }
 

@@ -3,6 +3,7 @@ export { composeMachineConfig, type MachineFacts, nvidiaModules } from "./compos
 export { createMachineConfigs, type Declaration } from "./configs.ts";
 export { type ConfigDifference, diffConfig } from "./diff.ts";
 export { parseDocuments, printDocuments } from "./documents.ts";
+export { createFollowed } from "./followed.ts";
 export { shownDocuments } from "./hide.ts";
 export { patchDocuments } from "./merge.ts";
 export type { ConfigProblem, Expected } from "./rules/rule.ts";

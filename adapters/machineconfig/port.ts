@@ -1,14 +1,17 @@
+import { hash } from "node:crypto";
 import type { ConfigProblem } from "./rules/rule.ts";
 
 export type { ConfigProblem };
 
 /** What each machine should run, as declared in the configuration. Machines without Talos have no declaration. */
 export interface MachineConfigs {
+  /** For these machines, the saved versions and configuration replace the declared ones in all other methods. */
+  readonly followed?: FollowedMachines;
   /** What is declared for a machine. Throws `LO_NOT_DECLARED`, which names what is missing, if the declaration is absent or incomplete. */
   declared(machine: string): Declared;
   /** Whether its version and its image are declared, so that `declared` returns a result. Check this first when you go through all machines. */
   has(machine: string): boolean;
-  /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared. */
+  /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared, or if the machine follows. */
   versions?(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;
   /** For each machine a digest of what its configuration is made of, apart from versions and image. Composes nothing. */
   digests?(machines: readonly string[]): Promise<ReadonlyMap<string, string>>;
@@ -20,7 +23,7 @@ export interface MachineConfigs {
    */
   render(machine: string, target?: Target, running?: string): Promise<Rendered>;
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
-  problems(machine: string): Promise<readonly ConfigProblem[]>;
+  problems(machine: string, target?: Pick<Target, "copy">): Promise<readonly ConfigProblem[]>;
   /** The addresses and host names that the asked machines share with any of `all`, by machine. It reads the files of all. */
   duplicates?(asked: readonly Addressed[], all: readonly Addressed[]): Promise<ReadonlyMap<string, readonly ConfigProblem[]>>;
   /** The virtual IPs in the machine's files. Files that cannot be read have none. */
@@ -29,6 +32,10 @@ export interface MachineConfigs {
   undeclared?(machine: string): readonly ("version" | "base" | "disk")[];
   /** Differences between `running` and the declared configuration. Contains no secret. */
   diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
+  /** What an installation would do to the settings in `running`, apart from the installer, the disk and the versions of Kubernetes. */
+  replacedSettings?(machine: string, running: string, target?: Target): Promise<ReplacedSettings>;
+  /** When the base file was last written, in milliseconds since the epoch; `undefined` if that is not known. */
+  baseChangedAt?(machine: string): Promise<number | undefined>;
   /** Like `diff`, for any configuration. `secrets` are the places where the two have other secrets of the cluster. */
   compare?(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
   /** What a change does at the next boot of this Talos version. */
@@ -51,6 +58,9 @@ export interface MachineConfigs {
   /** The image that a running configuration would name for a component in this version; `undefined` if the machine does not run it. */
   kubernetesImage(running: string, component: KubernetesComponent, version: string): string | undefined;
 }
+
+/** Keys of a configuration, without their values. */
+export type ReplacedSettings = Readonly<Record<"dropped" | "changed" | "added", readonly string[]>>;
 
 /** A machine of the inventory. */
 export interface Addressed {
@@ -83,6 +93,8 @@ export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernete
   readonly image?: string;
   /** What is true of the running machine already, however its configuration says it. */
   readonly met?: readonly InstallFact[];
+  /** Which copy of a followed machine is the base. Default `latest`. */
+  readonly copy?: "latest" | "booted";
 };
 
 /** What Lightsout writes into a configuration so that an installation gives the declared machine. */
@@ -137,3 +149,42 @@ export interface Declared {
   /** The installer of the machine's schematic in another version. */
   installerOf(version: string): string;
 }
+
+/** The machines with `talos.follow`, and what this Lightsout instance has saved of them. Only `save` handles a secret. */
+export interface FollowedMachines {
+  has(machine: string): boolean;
+  /** Empty for a machine that does not follow, or that has never answered. */
+  of(machine: string): Followed;
+  noteSystem(machine: string, system: FollowedSystem): Promise<void>;
+  /** Saves `text` as the latest copy, and deletes the copies that are no longer named. */
+  save(machine: string, text: string, copies: SavedCopies): Promise<void>;
+}
+
+export type Followed = Partial<SavedCopies> & { readonly system?: FollowedSystem };
+
+/** The versions that a machine last ran. A configuration may name an older installer, and an older copy older images. */
+export interface FollowedSystem {
+  readonly version: string;
+  /** `null` for an image that no Image Factory has built. */
+  readonly schematic: string | null;
+  readonly kubernetes: Readonly<Partial<Record<KubernetesComponent, string>>>;
+  /** The `copyIdOf` the configuration from which `kubernetes` was read. */
+  readonly readFrom?: string;
+}
+
+export interface SavedCopies {
+  readonly latest: SavedCopy;
+  /** The last copy with which the machine has booted. */
+  readonly booted?: SavedCopy;
+}
+
+/** Times are milliseconds since the epoch. */
+export interface SavedCopy {
+  readonly id: string;
+  readonly savedAt: number;
+  /** When the machine was last seen healthy with it, and in which boot. */
+  readonly confirmedAt: number;
+  readonly bootId: string;
+}
+
+export const copyIdOf = (text: string): string => hash("sha256", text).slice(0, 16);

@@ -73,10 +73,11 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
     ];
     if (verdict.incomplete === undefined || problems.length > 0)
       machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
-    if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });
+    const incomplete = machine.talos?.follow ? "with talos.follow, Lightsout copies it from the machine" : verdict.incomplete;
+    if (incomplete !== undefined) gaps.push({ what: "the machine configuration", why: incomplete, machine: name });
     if (verdict.lacksSecrets)
       gaps.push({ what: "the cluster's secrets", why: "the base configuration lacks them, or has placeholders", machine: name });
-    if (verdict.incomplete === undefined && (machine.talos?.schematic ?? machine.talos?.installer) === undefined)
+    if (incomplete === undefined && (machine.talos?.schematic ?? machine.talos?.installer) === undefined)
       gaps.push({ what: "the installer", why: "no schematic or installer is declared", machine: name });
     for (const { fix, message } of verdict.standIns ?? []) standIns.set(message, fix);
   }

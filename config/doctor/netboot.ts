@@ -100,7 +100,7 @@ export function notWritable(folder: string): string | undefined {
 function wantedAssets(config: Config): readonly string[] {
   const configs = createMachineConfigs(declarationsOf(config));
   const paths = config.machines.flatMap(({ name, talos }) => {
-    if (talos?.version === undefined || talos.schematic === undefined) return [];
+    if (talos?.version === undefined || talos.schematic === undefined || talos.follow) return [];
     const { schematic, version } = configs.declared(name);
     return [`kernel-${talos.arch}`, `initramfs-${talos.arch}.xz`, `cmdline-metal-${talos.arch}`].map(
       (file) => `${schematic}/${version}/${file}`,

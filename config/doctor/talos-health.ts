@@ -13,7 +13,7 @@ export function checkTalosHealth({ name, role, talos }: MachineConfig, all: Talo
     const health = await readTalosHealth(all.of(name), role, signal);
     const fault = talosFault(health);
     const mistake = misconfigurationOf(health);
-    if (mistake) return [failure(check, fault ?? mistake.error, correctionAdvice(name, talos?.version !== undefined))];
+    if (mistake) return [failure(check, fault ?? mistake.error, correctionAdvice(name, talos?.version !== undefined && !talos.follow))];
     if (fault !== undefined)
       return [failure(check, fault, `If the machine is restarting, wait. Otherwise: lightsout why ${shellWord(name)}`)];
     return [ok(check, role === "control-plane" ? "Talos is running, and the etcd member is healthy" : "Talos is running")];

@@ -92,7 +92,7 @@ function judge({ serial, talos, uuid }: MachineConfig, tag: string, found: Syste
   const { differs } = compareIdentity({ serial, uuid }, found);
   if (differs !== undefined)
     return failure("Talos", `the machine at this address has ${differs}`, "Correct the address, uuid or serial of this machine");
-  const declared = talos?.version;
+  const declared = talos?.follow ? undefined : talos?.version;
   return ok(
     "Talos",
     `${tag} responds, and its identity matches${declared === undefined || declared === tag ? "" : `; ${declared} is declared (lightsout upgrade)`}`,

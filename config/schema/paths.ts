@@ -38,7 +38,10 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
         checks: checks?.map((check) => (isJobCheck(check) ? withFile(check, "job", given) : check)),
         firmware: machine.firmware?.map((entry) => withImagePaths(entry, given)),
         mains: mains?.map((outlet) => ofDevice(outlet, given)),
-        talos: talos && ofTalos(talos, given),
+        talos: talos && {
+          ...ofTalos(talos, given),
+          ...(talos.follow && { copies: kept(join("followed-configs", config.site, machine.name)) }),
+        },
       }),
     })),
     ...present({

@@ -14,6 +14,9 @@ type Declared = Omit<Declaration, "role" | "hostname" | "schematic" | "extension
 export interface MachineTalos extends Declared {
   readonly schematic?: KnownSchematic;
   readonly registry: string;
+  readonly follow?: true;
+  /** The folder for the copies of a followed machine. Set by loading. */
+  readonly copies?: string;
   readonly netboot: "pxe" | "http" | "media" | "first";
   readonly diskBoot: "auto" | "exit" | "exit-1" | "sanboot";
   readonly dhcpHostname: boolean;
@@ -61,6 +64,7 @@ export function mergeTalos(
     ...present({
       version: nearest("version") ?? site?.version,
       kubernetes: nearest("kubernetes") ?? site?.kubernetes,
+      follow: nearest("follow") || undefined,
       schematic,
       installer,
       platform: nearest("platform"),

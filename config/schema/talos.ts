@@ -105,6 +105,9 @@ const taints = byLabel(
 
 const shared = {
   ...versions,
+  follow: flag
+    .optional()
+    .describe("Whether the running configuration and versions replace the declared ones, because another tool owns them; default false."),
   schematic: schematic.optional().describe("The image contents: a schematic ID, or a full Image Factory schematic."),
   extensions: z.array(extension).optional().describe("Short form of a schematic that has only these official extensions."),
   installer: installer.optional().describe("A custom installer image to use instead of a schematic, with {version} in its tag."),

@@ -3,6 +3,7 @@ import { FileError, orFileError } from "#adapters/files/error.ts";
 import { readTextSync } from "#adapters/files/read.ts";
 import { hidden } from "#adapters/machineconfig/arguments.ts";
 import { parseDocuments } from "#adapters/machineconfig/documents.ts";
+import { copiesIn } from "#adapters/machineconfig/followed.ts";
 import { shownDocuments } from "#adapters/machineconfig/hide.ts";
 import { isObject } from "#events";
 import { ConfigError, loadConfig, notSetHere } from "../load.ts";
@@ -32,6 +33,7 @@ export function readConfiguration(file: string, env: Environment, scrubber: Scru
     const { config, warnings } = loadConfig(file, { env, unset: true });
     addSecrets(config, scrubber);
     for (const { at, path, secret } of namedFiles(config)) if (secret && at[1] !== "embedded") addFile(path, scrubber);
+    for (const { talos } of config.machines) for (const path of talos?.copies ? copiesIn(talos.copies) : []) addFile(path, scrubber);
     // Loading has resolved the references with placeholders.
     const unset = unread.filter((reference) => !reference.includes("<"));
     return { config, unread: unset, shown: { written, problems: warnings.map(withoutValues) } };

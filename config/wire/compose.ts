@@ -5,7 +5,7 @@ import type { Resolver } from "#adapters/dns/port.ts";
 import { checkOpen, createApp, createListeners, createSessions, type Listeners } from "#adapters/http/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
+import { createFollowed, createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import type { MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
@@ -41,7 +41,7 @@ import { noResolver } from "./endpoints.ts";
 import { withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName } from "./ingress.ts";
-import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
+import { declarationsOf, followedFolders, machinesOf, patienceOf } from "./machines.ts";
 import { natsControllers } from "./nats.ts";
 import { type OpenNetboot, openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
@@ -152,7 +152,8 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const { clock = systemClock, drills = false, log, resolver = noResolver(), shared } = options;
   const { site } = config;
   const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
-  const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
+  const followed = createFollowed(followedFolders(config));
+  const configs = createMachineConfigs(declarationsOf(config), { followed, writers: writableByOthers });
 
   const store = shared?.store ?? opened(await openSiteStore(config, options));
   const listeners = shared?.listeners ?? createListeners();

@@ -57,6 +57,7 @@ export function createDeclared(options: {
         const left = config.machines.filter(({ name }) => !configs.has(name));
         const byReason = Map.groupBy(left, ({ talos }) => {
           if (!talos) return "Talos is not declared";
+          if (talos.follow) return "it has talos.follow, and no copy has been saved yet";
           return talos.version === undefined ? "talos.version is not declared" : "no schematic or installer is declared";
         });
         return [...byReason].map(([why, some]) => ({ what: "the machine configuration", why, machines: some.map(({ name }) => name) }));

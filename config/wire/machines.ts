@@ -28,6 +28,10 @@ export function declarationsOf(config: Config): (machine: string) => Declaration
   return (machine) => known.get(machine);
 }
 
+/** The folder of each followed machine, for `createFollowed`. */
+export const followedFolders = (config: Config): ReadonlyMap<string, string> =>
+  new Map(config.machines.flatMap(({ name, talos }) => (talos?.copies === undefined ? [] : [[name, talos.copies]])));
+
 function declarationOf({ node, role, talos }: MachineConfig): Declaration | undefined {
   if (!talos) return undefined;
   const { arch, diskBoot: _, netboot: __, namedDefaults = [], schematic, ...rest } = talos;

@@ -29,7 +29,7 @@ import { checksController } from "#functions/checks/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
-import { rejectedChanges } from "#functions/cordons/problems.ts";
+import { findUncordoned, rejectedChanges } from "#functions/cordons/problems.ts";
 import { consolesController } from "#functions/crashes/console-recorder.ts";
 import { crashesController } from "#functions/crashes/controller.ts";
 import { createRecentOutput } from "#functions/crashes/recent-output.ts";
@@ -44,6 +44,7 @@ import { driftSource } from "#functions/drift/problems.ts";
 import { firmwareController } from "#functions/firmware/controller.ts";
 import { firmwareDriftController } from "#functions/firmware/drift-controller.ts";
 import { nodeChanges } from "#functions/fleet/node-changes.ts";
+import { followController } from "#functions/follow/controller.ts";
 import { gpusController } from "#functions/gpus/controller.ts";
 import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
@@ -209,6 +210,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && recorded.length > 0 && consolesController(runtime, consoles), source: "consoles" },
     { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
     { controller: driftController(worker, ports, drift), source: driftSource, isDerived: true },
+    { controller: followController(runtime, ports), source: "follow" },
     { controller: accessController(runtime, ports, hostname()) },
     { controller: watchesCluster && needed && dependenciesController(runtime, ports.cluster, needed), source: "dependencies" },
     { controller: watchesCluster && activityController(runtime, ports) },
@@ -271,6 +273,7 @@ function derivedSources(config: Config, { ports, worker: { runtime } }: WatcherO
     "faulty-parts": () => findFaultyParts(runtime, ports),
     "failed-taint": () => findFailedTaint(runtime, ports),
     "rejected-change": rejectedChanges(runtime),
+    uncordoned: () => findUncordoned(runtime, ports),
     "gpus-aside": () => findSetAside(ports),
   };
 }

@@ -132,6 +132,7 @@ const kinds = {
   cluster: {},
   "new-nodes": {},
   drift: {},
+  "stale-copy": {},
   "firmware-drift": {},
   "firmware-unread": {},
   "firmware-unmatched": {},
@@ -139,6 +140,7 @@ const kinds = {
   "kubernetes-upgrade": {},
   snapshots: {},
   "foreign-cordon": {},
+  uncordoned: {},
 
   // The control plane
   etcd: { covers: "etcd", explains: ["quorum"] },

@@ -5,7 +5,10 @@ import { machine, machineOrder } from "./fields.ts";
 /** Wipe a machine and reinstall it as declared. */
 export const rebuildRequested = defineEvent("rebuild-requested", {
   origin: "operator",
-  schema: machineOrder,
+  schema: machineOrder.extend({
+    /** For a followed machine: installs the last copy that survived a boot, not the latest one. */
+    lastBooted: z.boolean().optional(),
+  }),
   key: (data) => data.machine,
   intends: "on",
   isOneTime: true,

@@ -1,4 +1,16 @@
-import { type Command, followEndings, lightsout, listed, type ProblemSource, program, type RuntimeContext } from "#events";
+import {
+  type Command,
+  followEndings,
+  groupByPlace,
+  type LedgerEntry,
+  lightsout,
+  listed,
+  type Problem,
+  type ProblemSource,
+  program,
+  type RuntimeContext,
+} from "#events";
+import type { Ports } from "../define.ts";
 
 const hourMs = 3_600_000;
 
@@ -29,4 +41,28 @@ export function rejectedChanges(runtime: Pick<RuntimeContext, "clock" | "store">
       },
     ];
   };
+}
+
+/** Reports quarantined machines that get pods again because someone else has uncordoned them, as tuppr does after an upgrade. */
+export async function findUncordoned(
+  { picture }: Pick<RuntimeContext, "picture">,
+  { cluster, inventory }: Pick<Ports, "cluster" | "inventory">,
+): Promise<Problem[] | undefined> {
+  const entries = [...(await picture.records<LedgerEntry>("ledger")).values()];
+  const reasons = new Map(
+    entries.flatMap(({ value: { machine, quarantine } }) => (quarantine?.lostCordon ? [[machine, quarantine.reason]] : [])),
+  );
+  if (reasons.size === 0) return [];
+  const seen = cluster.seen();
+  if (!seen?.reachable) return undefined;
+  const open = seen.nodes.flatMap(({ machine = "", name, unschedulable }) =>
+    reasons.has(machine) && inventory.has(machine) && !unschedulable ? { machine, node: name } : [],
+  );
+  return groupByPlace("uncordoned", "rack", open, (name) => inventory.machine(name)).map(({ first, who, ...group }) => ({
+    ...group,
+    severity: "normal",
+    what: `${who} quarantined, but uncordoned by someone else, and can get new pods`,
+    why: `The reason for the quarantine of ${first.machine}: ${reasons.get(first.machine)}`,
+    commands: [program("kubectl", "cordon", first.node), lightsout("release", first.machine)],
+  }));
 }

@@ -71,7 +71,9 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
     return {
       ...noAnswers,
       ...health,
-      ...(mistake && { misconfiguration: { ...mistake, isDeclared: ports.configs.has(machine.name) } }),
+      ...(mistake && {
+        misconfiguration: { ...mistake, isDeclared: ports.configs.has(machine.name) && !ports.configs.followed?.has(machine.name) },
+      }),
       ...(lastChange && { lastChange }),
       bootId: await tried(() => talos.bootId(signal)),
     };

@@ -102,7 +102,7 @@ async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promi
 const onceHealthy = (machine: string, command: Command): Advice =>
   byHand(`First make sure that ${machine} is healthy and has no other open problem`, machine, command);
 
-function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
+function unattended({ machines, openRuns, someFollow }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
   const keysOf = (functions: readonly string[]) => new Set(openRuns.flatMap((run) => (functions.includes(run.function) ? run.key : [])));
   const busy = keysOf([...changing.one, "drift-repair"]);
   const [talos, kubernetes] = [keysOf(["rollout", "bootstrap"]), keysOf(["kubernetes-upgrade", "bootstrap"])];
@@ -114,7 +114,7 @@ function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal
     "kubernetes-ahead": kubernetes,
     configuration: keysOf(changing.many),
   };
-  const targets = targetsOf(proposals ? machines : []);
+  const targets = targetsOf(proposals ? machines : [], someFollow);
   const { proposalOf, waiting } = standingOf(targets, proposals ?? []);
   const coming = new Set(waiting.flatMap((next) => next.targets.map(({ of }) => `${next.kind} ${of.machine.name}`)));
   const proposed = new Map(kinds.flatMap((kind) => targets[kind].map((one) => [`${kind} ${one.of.machine.name}`, proposalOf(one)])));

@@ -19,7 +19,7 @@ export async function propose(survey: Survey, given: { proposes: boolean; isComp
   const last = proposals.at(-1);
   const open = last?.outcome ? undefined : last;
   if (!given.proposes && !open) return;
-  const targets = targetsOf(given.proposes ? survey.machines : []);
+  const targets = targetsOf(given.proposes ? survey.machines : [], survey.someFollow);
   const standing = standingOf(targets, proposals);
   if (open) return follow(open, { survey, standing, its: targets[open.kind].filter((one) => standing.proposalOf(one) === open) }, worker);
   await forgetOld(proposals, targets, worker);

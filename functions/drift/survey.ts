@@ -24,6 +24,8 @@ export interface Surveyed {
 export interface Survey {
   readonly machines: readonly Surveyed[];
   readonly openRuns: readonly RunSummary[];
+  /** Some machines have `talos.follow`. They are not among `machines`. */
+  readonly someFollow?: boolean;
 }
 
 /** Returns a function that compares the declarations with the fleet picture. It asks no device. `undefined`: the Nodes are not known now. */
@@ -31,7 +33,8 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
   const { cluster, configs, inventory, policy } = ports;
   const readReports = followReports(runtime);
   return async () => {
-    const versioned = inventory.machines().filter(({ name }) => configs.has(name) || configs.versions?.(name)?.version !== undefined);
+    const owned = inventory.machines().filter(({ name }) => !configs.followed?.has(name));
+    const versioned = owned.filter(({ name }) => configs.has(name) || configs.versions?.(name)?.version !== undefined);
     if (versioned.length === 0) return { machines: [], openRuns: [] };
     const { nodes = [], reachable = false } = cluster.seen() ?? {};
     if (hasCluster && !reachable) return undefined;
@@ -63,7 +66,7 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
       };
     });
     const openRuns = runs.flatMap(({ key, value }) => (key === completeKey || value.status === "finished" ? [] : value));
-    return { machines, openRuns };
+    return { machines, openRuns, someFollow: owned.length < inventory.machines().length };
   };
 }
 

@@ -27,7 +27,7 @@ export interface Target {
 export type Targets = Readonly<Record<Kind, readonly Target[]>>;
 
 /** The declared targets. Nothing is a target for a machine that runs a newer version. */
-export function targetsOf(machines: readonly Surveyed[]): Targets {
+export function targetsOf(machines: readonly Surveyed[], someFollow = false): Targets {
   const own = (of: Surveyed, goal: string, isDue: boolean): Target => ({ of, goal, token: tokenOf(of.machine.name, goal), isDue });
   const systemOf = ({ declared }: Surveyed) => {
     const { installer, platform, schematic } = statedIn(declared);
@@ -35,7 +35,8 @@ export function targetsOf(machines: readonly Surveyed[]): Targets {
   };
   return {
     talos: machines.filter((one) => !differs(one, "talos-ahead")).map((one) => own(one, systemOf(one), differs(one, "talos", "image"))),
-    kubernetes: ofKubernetes(machines),
+    // An upgrade of Kubernetes would also change the machines that another tool owns.
+    kubernetes: someFollow ? [] : ofKubernetes(machines),
     configuration: machines.map((one) => own(one, `${one.machine.name} ${one.configuration.declared}`, differs(one, "configuration"))),
   };
 }

@@ -1,5 +1,14 @@
 import { hash } from "node:crypto";
-import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Stated, Target } from "#adapters/machineconfig/port.ts";
+import type {
+  ConfigProblem,
+  Declared,
+  Followed,
+  KubernetesComponent,
+  MachineConfigs,
+  ReplacedSettings,
+  Stated,
+  Target,
+} from "#adapters/machineconfig/port.ts";
 import { factoryInstaller, LightsoutError, memoize, present, publicFactory, versionPlaceholder } from "#events";
 
 /** The declared configurations of the fake world. Everything may be changed at any time. */
@@ -17,6 +26,10 @@ export interface FakeConfigs extends MachineConfigs {
    * the cluster. `etcd` takes effect only at boot. `badSysctl` and `badModule` name a kernel setting that Talos cannot apply.
    */
   readonly patches: Map<string, readonly string[]>;
+  /** The machines with `talos.follow`. */
+  readonly following: Set<string>;
+  /** When the base of a machine was last changed, in milliseconds since the epoch. Default: it is not known. */
+  readonly changedAt: Map<string, number>;
   /** The configuration as `render` returns it. */
   text(machine: string, version?: string): string;
 }
@@ -64,8 +77,16 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       },
     ]),
   );
+  const saved = new Map<string, Followed>();
+  const copies = new Map<string, string>();
+  const followedOf = (machine: string): Followed => (configs.following.has(machine) && saved.get(machine)) || {};
   const of = (machine: string): Declaration => {
     const found = declarations.get(machine);
+    const { system } = followedOf(machine);
+    if (found && system) {
+      const { extensions: _, kubernetes: __, schematic: ___, ...rest } = found;
+      return { ...rest, version: system.version };
+    }
     if (found) return found;
     throw new LightsoutError("LO_NOT_DECLARED", `Nothing is declared of the Talos of ${machine}`, {
       hint: "Declare its version and schematic",
@@ -74,13 +95,15 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
   const text = (machine: string, target: Target = {}): string => {
     const { disk, image, kubernetes = fakeKubernetes, version, ...stated } = { ...of(machine), ...target };
     const role = machines.find(({ name }) => name === machine)?.role ?? "worker";
+    const { system, [target.copy ?? "latest"]: copy } = followedOf(machine);
+    const copied = copy && copies.get(copy.id)?.split("\n").filter(isSetting);
     return [
       `machine: ${machine}`,
       ...(disk ? [`disk: ${"serial" in disk ? disk.serial : disk.wwid}`] : []),
       `installer: ${image ?? installerOf(stated, version)}`,
-      ...componentsOf(role).map((component) => `${component}: ${kubernetes}`),
+      ...componentsOf(role).map((component) => `${component}: ${system?.kubernetes[component] ?? kubernetes}`),
       ...(configs.mistaken.has(machine) ? ["mistake: a value is not valid"] : []),
-      ...(configs.patches.get(machine) ?? []),
+      ...(copied ?? configs.patches.get(machine) ?? []),
       "",
     ].join("\n");
   };
@@ -103,6 +126,22 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     mistaken: new Set(),
     differs: new Map(),
     patches: new Map(),
+    following: new Set(),
+    changedAt: new Map(),
+    followed: {
+      has: (machine) => configs.following.has(machine),
+      of: followedOf,
+      noteSystem: async (machine, system) => void saved.set(machine, { ...saved.get(machine), system }),
+      async save(machine, config, now) {
+        copies.set(now.latest.id, config);
+        saved.set(machine, { ...saved.get(machine), ...now });
+      },
+    },
+    baseChangedAt: async (machine) => configs.changedAt.get(machine),
+    async replacedSettings(machine, running, target) {
+      const scripted = configs.differs.get(machine);
+      return scripted ? { dropped: scripted.map(keyOf), changed: [], added: [] } : replacedSettings(text(machine, target), running);
+    },
     text: (machine, version) => text(machine, version === undefined ? {} : { version }),
     declare(machine, change) {
       if (change) declarations.set(machine, { ...of(machine), ...change } as Declaration);
@@ -145,6 +184,20 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     },
   };
   return configs;
+}
+
+const keyOf = (line: string): string => line.split(":")[0] ?? "";
+const installKeys = ["", "machine", "disk", "installer", ...componentsOf("control-plane")];
+const isSetting = (line: string): boolean => !installKeys.includes(keyOf(line));
+
+function replacedSettings(wanted: string, running: string): ReplacedSettings {
+  const keysIn = (config: string) => config.split("\n").filter(isSetting).map(keyOf);
+  const [had, gets] = [keysIn(running), keysIn(wanted)];
+  return {
+    dropped: had.filter((key) => !gets.includes(key)),
+    changed: had.filter((key) => gets.includes(key) && lineOf(wanted, key) !== lineOf(running, key)),
+    added: gets.filter((key) => !had.includes(key)),
+  };
 }
 
 /** The lines that were removed and the lines that were added. */

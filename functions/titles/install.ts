@@ -7,6 +7,7 @@ export const installTitles: TitleTable = {
     "see that it carries nothing": "Check that the machine is unused",
     "install it": "Approve the installation",
     "wipe it": "Approve the wipe",
+    "wipe it and lose these settings": "Approve the loss of running settings",
     "wipe it as it is now": "Approve the wipe of the changed machine",
     "go on without room": "Approve continuing without spare capacity",
     "make the cluster": "Approve creating the cluster",

@@ -34,6 +34,14 @@ export const diskInvariants: Readonly<Record<string, (written: Written, site: Si
     return wasWarned ? undefined : `${machine} is wiped, and Talos refuses its configuration`;
   },
 
+  "no wipe drops disk encryption unless its question said so"({ machine, what }, site) {
+    const { configs, machine: boxOf } = site.world;
+    const isDropped = lineOf(boxOf(machine).system.configuration, "encryption") && !lineOf(configs.text(machine), "encryption");
+    if (what !== "wiped" || !isDropped) return undefined;
+    const wasNamed = runOn(machine, site)?.yes.some((question) => /running settings: [^.]*encryption/.test(question));
+    return wasNamed ? undefined : `${machine} loses its disk encryption, and nobody agreed to that`;
+  },
+
   [usedOnce]({ machine, version, what }, site) {
     const run = runOn(machine, site);
     if (run?.wrote.has(what)) return `a disk of ${machine} is ${what} twice for one yes`;

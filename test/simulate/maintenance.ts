@@ -173,6 +173,13 @@ export const inMaintenance = {
     },
     tell: ({ lasts, machine }) => `for ${lasts} s the configuration of ${machine} has a mistake that only Talos finds`,
   },
+  "another tool encrypts a disk": {
+    weight: 0,
+    happen({ world }, { machine }) {
+      world.machine(machine).system.configuration += "encryption: luks2\n";
+    },
+    tell: ({ machine }) => `another tool adds disk encryption to the running configuration of ${machine}`,
+  },
   "another version is declared": {
     weight: 3,
     happen: ({ world }, { machine, nth }) => world.configs.declare(machine, { version: nth % 2 ? "v1.14.0" : "v1.13.9" }),

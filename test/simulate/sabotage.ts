@@ -116,6 +116,14 @@ export const maintenanceSabotages: readonly (Omit<Sabotaged, "first"> & { readon
     happenings: [happening(500, "a patch has a mistake", "worker-4", 3600), happening(600, "rebuild, agreed", "worker-4")],
   },
   {
+    does: "wipes without reading the running configuration",
+    invariant: "no wipe drops disk encryption unless its question said so",
+    sabotage: {
+      talos: (talos) => ({ ...talos, of: (...given) => ({ ...talos.of(...given), configuration: async () => "" }) }),
+    },
+    happenings: [happening(500, "another tool encrypts a disk", "worker-4"), happening(600, "rebuild, agreed", "worker-4")],
+  },
+  {
     does: "restores without asking",
     invariant: "a yes is used once, for what it was said to",
     sabotage: unasked("etcd-restore"),

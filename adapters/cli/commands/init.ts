@@ -26,6 +26,7 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--context <name>", "with --cluster: its context; default: the current one")
     .option("--talosconfig <file>", "with --cluster: the talosconfig; default: that of lightsout.yaml, or what talosctl uses")
     .option("--talos-context <name>", "with --cluster: its context; default: the current one")
+    .option("--follow", "with --cluster: save the machine configurations, and keep following changes that another tool makes")
     .option("--scan <subnet>", "scan a private subnet, such as 10.0.10.0/24, and ask about each device found")
     .option("--yes", "start the scan without a prompt; each device must still be accepted")
     .option("--accept <address...>", "add these devices without a prompt if they are found; use all for every device")
@@ -77,7 +78,7 @@ export function initCommand(program: Command, shell: Shell): void {
 }
 
 function checkFlags(addresses: readonly string[], flags: Flags): void {
-  const forCluster = (["kubeconfig", "context", "talosconfig", "talosContext"] as const).find((key) => flags[key] !== undefined);
+  const forCluster = (["kubeconfig", "context", "talosconfig", "talosContext", "follow"] as const).find((key) => flags[key] !== undefined);
   if (forCluster !== undefined && !flags.cluster) {
     throw new Failure("usage", `--${forCluster.replace("C", "-c")} requires --cluster`, { hint: "Add --cluster" });
   }

@@ -19,16 +19,14 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
       ),
     );
 
-  command(
-    "rebuild",
-    "wipe a machine and install it again with its declared configuration",
-    "runs Lightsout or is the only control plane",
-  ).action(
-    shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {
-      const asks = "The run shows the disk's serial and asks for approval before wiping it, unless the machine is declared disposable";
-      return sendToEach(shell, names, { what: "rebuild", type: "rebuild-requested", data: { confirm }, asks }, given);
-    }),
-  );
+  command("rebuild", "wipe a machine and install it again with its declared configuration", "runs Lightsout or is the only control plane")
+    .option("--last-booted", "with talos.follow: install the last configuration that survived a boot, not the latest one")
+    .action(
+      shell.action(async (names: readonly string[], { confirm, lastBooted, ...given }: Options & { lastBooted?: true }) => {
+        const asks = "The run shows the disk's serial and asks for approval before wiping it, unless the machine is declared disposable";
+        return sendToEach(shell, names, { what: "rebuild", type: "rebuild-requested", data: { confirm, lastBooted }, asks }, given);
+      }),
+    );
 
   command("install", "install a machine that is off or in maintenance mode, and that is not part of the cluster", "runs Lightsout").action(
     shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {

@@ -185,6 +185,7 @@ const ledgerEntry = component<LedgerEntry>()(
             .exactOptional()
             .describe("a guard requested the quarantine, or a restart through the operating system failed"),
           failedCheck: z.literal(true).exactOptional().describe("the machine failed verification, so a request to check it is allowed"),
+          lostCordon: z.literal(true).exactOptional().describe("the run left the Node cordoned, and someone else has removed that cordon"),
           notBooted: z.literal(true).exactOptional().describe("the run timed out waiting for a boot, so a request with `hard` is allowed"),
         })
         .exactOptional(),

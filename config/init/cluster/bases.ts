@@ -5,7 +5,6 @@ import type { InitOptions } from "#adapters/cli/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import { writeFresh } from "#adapters/private-file.ts";
 import { explain, forEachConcurrently, listed } from "#events";
-import { agrees } from "../questions.ts";
 import { ignoreInGit } from "./git-ignore.ts";
 
 export interface BasesTask {
@@ -25,6 +24,8 @@ export interface Bases {
   readonly files: ReadonlyMap<string, string>;
   /** The machines whose configuration could not be saved. This has been said already. */
   readonly failed: readonly { readonly machine: string; readonly why: string }[];
+  /** The answer was to keep following the machines. */
+  readonly follows?: true;
 }
 
 export const basesFolder = "machine-configs";
@@ -38,7 +39,8 @@ export async function saveBases(task: BasesTask): Promise<Bases> {
   const fileOf = (name: string): string => join(folder, `${name}.yaml`);
   const missing = machines.filter(({ name }) => !existsSync(fileOf(name)));
   const failed: { machine: string; why: string }[] = [];
-  if (missing.length > 0 && (await isWanted(task, missing.length, folder))) {
+  const answer = missing.length > 0 ? await askToSave(task, missing.length, folder) : "no";
+  if (answer !== "no") {
     let prepared: Promise<void> | undefined;
     await forEachConcurrently(missing, atOnce, async ({ name, node = name }) => {
       try {
@@ -55,17 +57,30 @@ export async function saveBases(task: BasesTask): Promise<Bases> {
     asked.say(`  Saved ${missing.length - failed.length} of ${missing.length} in ${folder}${rest}`);
   }
   const saved = machines.filter(({ name }) => existsSync(fileOf(name)));
-  return { files: new Map(saved.map(({ name }) => [name, `./${basesFolder}/${name}.yaml`])), failed };
+  return {
+    files: new Map(saved.map(({ name }) => [name, `./${basesFolder}/${name}.yaml`])),
+    failed,
+    ...(answer === "follow" && { follows: true }),
+  };
 }
 
-async function isWanted({ agreed, asked }: BasesTask, count: number, folder: string): Promise<boolean> {
+async function askToSave({ agreed, asked }: BasesTask, count: number, folder: string): Promise<"yes" | "follow" | "no"> {
   const whose = count === 1 ? "1 machine" : `${count} machines`;
   asked.say(`To rebuild a machine, Lightsout needs its configuration. It can save the running configuration of ${whose} in ${folder}.`);
   const warning = "These files hold the cluster's keys. Only you can read them, and git ignores their folder.";
-  if (agreed) asked.say(warning);
-  if (agreed || (await agrees(asked.terminal, `${warning} Save them?`))) return true;
+  if (agreed) {
+    asked.say(warning);
+    return "yes";
+  }
+  const offer = asked.terminal ? "answer f" : "add --follow";
+  asked.say(
+    `If another tool such as tuppr or topf changes the machines, ${offer}: Lightsout then follows their configuration and versions.`,
+  );
+  const answer = (await asked.terminal?.ask(`${warning} Save them (f: save and follow)? [y/N] `))?.trim() ?? "";
+  if (/^y(es)?$/i.test(answer)) return "yes";
+  if (/^f(ollow)?$/i.test(answer)) return "follow";
   asked.say("  Nothing was saved. Without these files, Lightsout can recover and upgrade machines, but cannot rebuild them");
-  return false;
+  return "no";
 }
 
 async function readRunning(talos: BasesTask["talos"], name: string, node: string): Promise<string> {

@@ -156,7 +156,7 @@ async function enterAccount({ asked, clock, draft }: Task, { source }: KubeLogin
   return did;
 }
 
-/** Returns the machines that have got a base. */
+/** Returns the machines that have got a base, or follow from now on. */
 async function enterBases({ asked, draft }: Task, nodes: readonly Seen[], open: OpenTalos): Promise<string[]> {
   const answering = new Set(nodes.flatMap(({ isRead, node }) => (isRead ? node : [])));
   const machines = machinesIn(draft).filter(({ node, talos }) => answering.has(node) && talos?.base === undefined);
@@ -164,14 +164,31 @@ async function enterBases({ asked, draft }: Task, nodes: readonly Seen[], open: 
   const talos = open();
   try {
     const of = (name: string) => talos.of(nodeOf.get(name) ?? name);
-    const { files } = await saveBases({ asked, folder: folderOf(asked.out), talos: { of }, machines });
+    const agreed = asked.follow === true;
+    const { files, follows = agreed } = await saveBases({ asked, agreed, folder: folderOf(asked.out), talos: { of }, machines });
+    const followers = follows ? enterFollow({ asked, draft }, nodes) : [];
     const entries = [...files].map(([name, config]) => ({ name, comment: "", keys: { talos: { config } } }));
     draft.insert({}, entries);
     await draft.save();
-    return [...files.keys()];
+    return [...files.keys(), ...followers];
   } finally {
     await talos.close();
   }
+}
+
+/** The flag is about every Talos machine, and the question only about those without a base. A written `follow` stays. */
+function enterFollow({ asked, draft }: Pick<Task, "asked" | "draft">, nodes: readonly Seen[]): string[] {
+  const withTalos = new Set(nodes.flatMap(({ node, runsTalos }) => (runsTalos ? node : [])));
+  const all = machinesIn(draft);
+  const chosen = all.filter(({ node, talos }) => withTalos.has(node) && !talos?.follow && (asked.follow || talos?.base === undefined));
+  const keys = { talos: { follow: new Noted(true, "the running configuration and versions replace those in this file") } };
+  if (chosen.length === all.length) draft.insert({ defaults: keys });
+  else
+    draft.insert(
+      {},
+      chosen.map(({ name }) => ({ name, comment: "", keys })),
+    );
+  return chosen.map(({ name }) => name);
 }
 
 /** One entry for each machine, with all that this run has added to it. */

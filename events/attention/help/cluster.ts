@@ -31,6 +31,11 @@ export const clusterHelp = {
       step("To apply the declared Kubernetes version", "lightsout kubernetes-upgrade --to <version>"),
     ],
   },
+  "stale-copy": {
+    meaning: "A running machine has talos.follow, but the copy of its configuration is missing or over two days old.",
+    causes: "The talosconfig lacks os:admin, Talos is unreachable, the machine is unhealthy, or a change is staged for the next boot.",
+    steps: [step("Fix the cause that the problem names", "lightsout why <machine>"), step("Wait 15 minutes for the next copy")],
+  },
   "firmware-drift": {
     meaning: "Firmware versions or BIOS settings differ from what you declared.",
     causes: "A changed declaration, a replaced part, or a BIOS reset.",

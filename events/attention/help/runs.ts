@@ -79,6 +79,14 @@ export const runHelp = {
     causes: "Lightsout has no record of the pending cleanup, for example after its store was replaced.",
     steps: [step("Uncordon the Node", "kubectl uncordon <node>")],
   },
+  uncordoned: {
+    meaning: "Someone else has uncordoned the Node of a quarantined machine, so it gets new pods.",
+    causes: "tuppr uncordons every Node that runs its target version, or someone ran kubectl uncordon.",
+    steps: [
+      step("If the machine is still faulty, cordon it again", "kubectl cordon <node>"),
+      step("If it is fixed, end the quarantine", "lightsout release <machine>"),
+    ],
+  },
   "foreign-cordon": {
     meaning: "A healthy Node has been cordoned by someone else for over 4 hours. Lightsout removes only its own cordons.",
     causes: "Forgotten maintenance, or another controller that stopped halfway.",

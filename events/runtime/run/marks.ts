@@ -62,7 +62,8 @@ export async function forgetMarks(
     if (present?.run !== left) return now;
     const obligations = present.obligations.filter(({ kind }) => !gone.includes(kind));
     if (obligations.length === present.obligations.length) return now;
-    return obligations.length > 0 ? { ...rest, left: { ...present, obligations } } : rest;
+    const quarantine = now.quarantine && gone.includes("cordon") && { quarantine: { ...now.quarantine, lostCordon: true as const } };
+    return { ...rest, ...quarantine, ...(obligations.length > 0 && { left: { ...present, obligations } }) };
   });
 }
 

@@ -21,6 +21,8 @@ export type Compared = {
   readonly unread: { readonly [aspect: string]: string };
   /** The model that its BMC reports, if firmware is declared only for other models. */
   readonly unmatchedModel?: string;
+  /** It has `talos.follow`, so only its firmware can differ. */
+  readonly follows?: true;
 };
 
 /** Compares what is declared for a machine with what runs on it. For what cannot be read, the drift reported before is kept. */
@@ -40,7 +42,8 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
       drift.push(...before.filter((one) => one.of === of));
     }
   };
-  const hasOnlyFirmware = !ports.configs.has(machine) && ports.inventory.machine(machine).firmware !== undefined;
+  const follows = ports.configs.followed?.has(machine) === true;
+  const hasOnlyFirmware = follows || (!ports.configs.has(machine) && ports.inventory.machine(machine).firmware !== undefined);
   let unmatchedModel: string | undefined;
   const firmware = async (): Promise<Difference | undefined> => {
     const reading = await readFirmware(machine, ports, signal);
@@ -54,6 +57,7 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
     before,
     unread,
     ...(unmatchedModel !== undefined && { unmatchedModel }),
+    ...(follows && { follows }),
   };
 }
 
@@ -77,7 +81,8 @@ export const driftText = ({ declared, of, running }: Drift): string =>
 export function driftResult(compared: ReadonlyMap<string, Compared>, unread: readonly string[], asleep: number): string {
   const differing = [...compared].filter(([, { drift }]) => drift.length > 0);
   const alike = Map.groupBy(differing, ([, { drift }]) => drift.map(driftText).join(", "));
-  const unsure = new Set([...differing.map(([machine]) => machine), ...unread]);
+  const followed = [...compared].flatMap(([machine, { follows }]) => (follows ? machine : []));
+  const unsure = new Set([...differing.map(([machine]) => machine), ...unread, ...followed]);
   const fine = [...compared.keys()].filter((machine) => !unsure.has(machine));
   const run = (names: readonly string[], what: string) => `${named(names)} ${names.length === 1 ? "runs" : "run"} ${what}`;
   const byModel = Map.groupBy(compared.keys(), (machine) => compared.get(machine)?.unmatchedModel);
@@ -87,6 +92,7 @@ export function driftResult(compared: ReadonlyMap<string, Compared>, unread: rea
     unread.length > 0 && `some values could not be read from ${named(unread)}`,
     fine.length > 0 && run(fine, "what is declared"),
     ...[...byModel].map(([model, some]) => `the firmware of ${named(some)} was not compared: no firmware.model matches "${model}"`),
+    followed.length > 0 && `Talos on ${named(followed)} was not compared, because of talos.follow`,
     asleep > 0 && `${asleep} asleep and not compared`,
   ];
   return parts.filter(Boolean).join("; ") || "no machine has a declared configuration";

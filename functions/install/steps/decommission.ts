@@ -14,6 +14,7 @@ import { spareCapacity } from "../../scaling/rules/placement.ts";
 import { requireAgreed } from "./disks.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireValidConfig } from "./install.ts";
+import { agreeToSettings, requireSettingsKept } from "./lost-settings.ts";
 import { halfInstalled } from "./netboot.ts";
 import { requireKept } from "./rebuilt-system.ts";
 import { duplicatesOf } from "./settings.ts";
@@ -95,6 +96,7 @@ export async function decommission(
     const read = await requireAgreed(machine, disks, ports, signal);
     await requireValidConfig(machine, ports);
     if (again.answers) await requireKept(machine, system, ports, signal);
+    await requireSettingsKept(machine, { agreed: settings, disks }, ports, signal);
     requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable && !(await hasNewPods(signal)))) return;
@@ -109,6 +111,7 @@ export async function decommission(
     await step.read("see that it may still be wiped", () => requireValidConfig(machine, ports));
     return agreeAgain(machine, found, step, ports);
   });
+  let { settings } = again;
   await drainIfItServes(again);
   if (disks.unread !== undefined && again.disks.unread !== undefined) {
     await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile, system }, step, ports);
@@ -120,6 +123,7 @@ export async function decommission(
     const seen = await lookBeforeWiping(machine, ports, signal, disks);
     return { ...seen, ...(seen.serves && (await hasNewPods(signal)) && { hasNewPods: true }) };
   });
+  settings = await orBackInService(machine, step, ports, () => agreeToSettings(machine, { shown: settings, now: now.settings }, step));
   if (now.hasNewPods) {
     await drain(machine, prefixed(step, "once more: "), ports);
     drains += 1;

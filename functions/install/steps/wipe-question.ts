@@ -9,6 +9,8 @@ import { beyond } from "../../rules/system-changes.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
 import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
+import { refreshVersions } from "./followed.ts";
+import { compareSettings, coversSettings, risksSettings, type SettingsFacts, settingsPlan, settingsSentences } from "./lost-settings.ts";
 import { planRebuild, type RebuiltSystem, systemSentences } from "./rebuilt-system.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity" | "history">;
@@ -22,6 +24,7 @@ export type WipeFacts = Checked & {
   readonly disks: DiskPlan;
   /** Absent once a person has agreed: from then on the system is fixed. */
   readonly system?: RebuiltSystem;
+  readonly settings?: SettingsFacts;
   /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
   readonly pods: readonly string[];
   readonly member: OwnMember;
@@ -53,6 +56,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     (now.member === null || now.member.id === shown.member?.id) &&
     (shown.oldEtcd === true || !now.oldEtcd) &&
     hasNoNewRisk(shown, now) &&
+    coversSettings(shown.settings, now.settings) &&
     beyond(shown.system?.changes ?? [], now.system?.changes ?? []).length === 0 &&
     (now.newer === undefined || now.newer === shown.newer),
 });
@@ -66,6 +70,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     throw new RefusedError(`${machine} cannot be rebuilt without a BMC that can force it off`, { hint: "Reinstall it by hand" });
   // If the BMC does not answer, the machine could be taken down but not brought back.
   await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
+  if (!agreed) await refreshVersions(machine, ports, signal);
   const declared = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
   const system = agreed ? undefined : await planRebuild(machine, ports, signal);
   const disks = { ...declared, ...present({ image: system?.target.image, schematic: system?.target.schematic ?? undefined }) };
@@ -86,6 +91,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
     ...(await requireAccepted(machine, disks, ports, signal)),
+    settings: await compareSettings(machine, disks, ports, signal),
   };
 }
 
@@ -116,7 +122,8 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person, the machine would get an older Talos or another system, it has old etcd data, or no machine could check its configuration.
+ * person, the machine would get an older Talos or another system, it has old etcd data, no machine could check its configuration,
+ * or it may lose settings.
  */
 async function askToWipe(machine: string, found: WipeFacts, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
@@ -127,6 +134,7 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
     ...(system ? systemSentences(system) : []),
+    ...settingsSentences(found.settings),
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
     oldEtcd &&
@@ -138,5 +146,11 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
   const changes = system?.changes ?? [];
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }), ...(changes.length > 0 && { changes }) };
   const needed = !disposable || changes.length > 0 || newer !== undefined || oldEtcd === true || unchecked !== undefined;
-  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
+  await step.approve(name, {
+    ask,
+    plan: { ...plan, ...settingsPlan(found.settings) },
+    within: "24h",
+    kinds: ["wipes"],
+    needed: needed || risksSettings(found.settings),
+  });
 }

@@ -61,6 +61,12 @@ export function withKubernetesOf(other: string, text: string, { configs }: Pick<
 export const cannotApply = (machine: string, why: string, hint: string): RefusedError =>
   new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
 
+/** Why a followed machine gets no configuration, and what to do instead. */
+export const ownedElsewhere = {
+  why: "it has talos.follow, so another tool owns its configuration",
+  hint: "Apply the change with that tool, or remove talos.follow",
+} as const;
+
 /** Refuses with the first error. Warnings pass. */
 export function requireNoErrors(machine: string, problems: readonly ConfigProblem[]): void {
   const error = problems.find(({ level }) => level === "error");
@@ -74,6 +80,7 @@ export function requireNoErrors(machine: string, problems: readonly ConfigProble
 export async function readChange(machine: string, ports: Comparing, signal: AbortSignal): Promise<ConfigChange | null> {
   const { configs } = ports;
   const refuse = (why: string, hint: string): RefusedError => cannotApply(machine, why, hint);
+  if (configs.followed?.has(machine)) throw refuse(ownedElsewhere.why, ownedElsewhere.hint);
   const talos = ports.talos.of(machine);
   const [running, stored, { tag }] = await Promise.all([
     talos.configuration(signal),

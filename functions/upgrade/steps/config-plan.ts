@@ -16,7 +16,7 @@ import { hasEtcdFailedToStart } from "../../probes/etcd-service.ts";
 import { judgeQuorum, memberNameOf } from "../../rules/etcd.ts";
 import { type Planned, type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
 import { kindOf } from "../rules/waves.ts";
-import { type ConfigChange, readChange, requireNoErrors } from "./config-change.ts";
+import { type ConfigChange, cannotApply, ownedElsewhere, readChange, requireNoErrors } from "./config-change.ts";
 import { ownFlaw, unlessUnreadable } from "./config-health.ts";
 import { hasOpenTrial } from "./config-trial.ts";
 import { createLookAtNodes, type RolloutPorts, roomFor } from "./rollout-room.ts";
@@ -33,6 +33,8 @@ export interface ConfigRequest extends Scope {
 
 /** Plans the rollout of the declared configuration. */
 export async function planConfigRollout(request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<RolloutPlan> {
+  const followed = request.machines?.filter((machine) => ports.configs.followed?.has(machine)) ?? [];
+  if (followed.length > 0) throw cannotApply(listed(followed), ownedElsewhere.why, ownedElsewhere.hint);
   // A search reads the files of every machine, so the rollout searches once, and the runs for its machines do not.
   const duplicates = await ports.configs.duplicates?.(machinesIn(request, ports), ports.inventory.machines());
   const planMachine = async (machine: string): Promise<MachinePlan> => {
@@ -73,6 +75,7 @@ const requireSnapshotsFor = (machine: string, request: ConfigRequest, ports: Pla
   requireSnapshots({ machine, change: "rebooted into another configuration", command: confirmCommand(machine, request) }, ports);
 
 async function examine(machine: string, request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<MachinePlan> {
+  if (ports.configs.followed?.has(machine)) return { is: "left", why: ownedElsewhere.why };
   if (await sleepNow(machine, ports))
     return { is: "left", why: `it is asleep, so its configuration cannot be read: lightsout wake ${machine}` };
   if (await hasOpenTrial(machine, ports, signal))

@@ -1,4 +1,4 @@
-import type { CloudEvent, Step } from "#events";
+import { type CloudEvent, RefusedError, type Step } from "#events";
 import type { Ports } from "../../define.ts";
 import { runningOrPending } from "../../fragments/installer.ts";
 import { type MachinePlan, namedOnly } from "../../fragments/rollout-plan.ts";
@@ -40,6 +40,10 @@ export async function wakeAndPlan(
   const { machine, confirm, schematic } = event.data;
   const { version } = await first.read("what it should run", () => {
     requireTalosRole("os:admin", "An upgrade", ports);
+    if (event.data.version === undefined && ports.configs.followed?.has(machine))
+      throw new RefusedError(`${machine} has talos.follow, so no version is declared for it`, {
+        hint: upgradeCommand(machine, "<version>"),
+      });
     return { version: event.data.version ?? ports.configs.declared(machine).version };
   });
   const request = { again: confirm === machine, schematic };
@@ -88,6 +92,8 @@ export async function examineForRollout(
   ports: RolloutPorts,
   signal: AbortSignal,
 ): Promise<MachinePlan> {
+  if (version === undefined && ports.configs.followed?.has(machine))
+    return { is: "left", why: "it has talos.follow, so no version is declared for it" };
   const special = namedOnly(machine, ports);
   if (special === undefined) return await examine(machine, version, ports, signal);
   // The rollout leaves this machine out, so its faults do not stop the others.

@@ -268,3 +268,17 @@ test("takes what Kubernetes knows of Nodes without Talos, and declares no Talos 
   expect([talos, machines.debian]).toEqual([undefined, { pool: "worker", address: "127.18.6.1", node: name }]);
   expect(lab.machine("w-1")).toMatchObject({ uuid: lab.rack.host("w-1").identity.uuid, talos: { version: "v1.13.9" } });
 });
+
+test("the answer f, or --follow later, makes the machines follow", async () => {
+  const asked = await site([box("w-1"), box("w-2")]);
+  expect((await asked.init("", ["n", "f"])).out).toMatch(/tuppr.*answer f/);
+  expect(parse(asked.text()).defaults.talos.follow).toBe(true);
+  expect(asked.machine("w-2")?.talos).toMatchObject({ follow: true, hasOwnBase: true });
+
+  const later = await site([box("w-1"), box("w-2")]);
+  await later.init("", ["n", "y"]);
+  expect(later.machine("w-1")?.talos?.follow).toBeUndefined();
+  writeFileSync(later.file, later.text().replace(/^( +)config: .*w-2.yaml/m, "$&\n$1follow: false"));
+  expect(await later.init("--follow")).toMatchObject({ exit: 0, out: expect.stringContaining("was written") });
+  expect(later.config().machines.map(({ talos }) => talos?.follow)).toEqual([true, undefined]);
+});

@@ -1,0 +1,120 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { copyIdOf, type FollowedMachines, type FollowedSystem } from "#adapters/machineconfig/port.ts";
+import {
+  type Controller,
+  encodeToken,
+  explain,
+  isAtLeast,
+  type LedgerEntry,
+  LightsoutError,
+  type Problem,
+  type RuntimeContext,
+  talosVersionIn,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { type Obstacle, patienceMs, staleCopies } from "./problems.ts";
+import { readRunning } from "./reading.ts";
+import { copiesAfter, isTrial, type Sighting } from "./rules/copies.ts";
+
+type Following = Pick<Ports, "cluster" | "configs" | "inventory" | "talos">;
+
+/** How long a machine must be healthy with a configuration before it is saved. A bad change is often the reason for a rebuild. */
+const settleMs = 10 * 60_000;
+const atOnce = 16;
+
+/**
+ * Saves the versions and the configuration of the machines with `talos.follow`. Every instance keeps its own copies, because any of them
+ * may run a rebuild, and the cluster's keys must stay out of the store. Returns `undefined` if no machine follows.
+ */
+export function followController(runtime: RuntimeContext, ports: Following): Controller | undefined {
+  const { claims, clock, picture } = runtime;
+  const { followed } = ports.configs;
+  const machines = ports.inventory.machines().flatMap(({ name }) => (followed?.has(name) ? name : []));
+  if (!followed || machines.length === 0) return undefined;
+  const healthySince = new Map<string, Sighting & { readonly at: number }>();
+  const blocked = new Map<string, Obstacle & { readonly since: number }>();
+  let hasLooked = false;
+
+  /** Returns why the configuration of a running machine was not saved. A failed write fails the round. */
+  const follow = async (machine: string, node: NodeView | undefined, signal: AbortSignal): Promise<Obstacle | undefined> => {
+    const before = healthySince.get(machine);
+    healthySince.delete(machine);
+    const found = await inspect(machine, node, { ...ports, followed }, signal);
+    if (!found || "is" in found) return found;
+    // A rebuild installs what was approved.
+    if ((await claims.holder(machine))?.function === "rebuild") return undefined;
+    const { obstacle, sighting, system, text } = found;
+    await followed.noteSystem(machine, system);
+    if (obstacle) return { is: obstacle };
+    const at = before?.id === sighting.id && before.bootId === sighting.bootId ? before.at : clock.mono();
+    healthySince.set(machine, { ...sighting, at });
+    if (clock.mono() - at < settleMs) return { is: "unsettled" };
+    const copies = copiesAfter(followed.of(machine), sighting, clock.now());
+    if (copies) await followed.save(machine, text, copies);
+    return undefined;
+  };
+
+  return {
+    name: "follow",
+    task: "save the configurations of followed machines",
+    runsOn: "all",
+    everyMs: settleMs / 2,
+    async reconcile({ each, signal }): Promise<void> {
+      const ledger = await picture.records<LedgerEntry>("ledger");
+      const { nodes = [] } = ports.cluster.seen() ?? {};
+      const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+      await each(machines, atOnce, async (machine) => {
+        const isAsleep = ledger.get(encodeToken(machine))?.value.asleep;
+        const obstacle = isAsleep ? undefined : await follow(machine, nodeOf.get(machine), signal);
+        if (obstacle) blocked.set(machine, { ...obstacle, since: blocked.get(machine)?.since ?? clock.mono() });
+        else blocked.delete(machine);
+      });
+      hasLooked = true;
+    },
+    async problems(): Promise<Problem[] | undefined> {
+      // Every machine is unsettled after its boot.
+      const lasting = [...blocked].filter(([, { is, since }]) => is !== "unsettled" || clock.mono() - since >= patienceMs);
+      return hasLooked ? staleCopies(new Map(lasting), followed, clock.now()) : undefined;
+    },
+  };
+}
+
+interface Inspected {
+  readonly text: string;
+  readonly system: FollowedSystem;
+  readonly sighting: Sighting;
+  readonly obstacle: "unstored" | "unhealthy" | undefined;
+}
+
+/** Returns `undefined` for a machine that runs no Talos now, so that its configuration cannot change. */
+async function inspect(
+  machine: string,
+  node: NodeView | undefined,
+  ports: Following & { readonly followed: FollowedMachines },
+  signal: AbortSignal,
+): Promise<Inspected | Obstacle | undefined> {
+  let isRunning = node?.ready === "true" && talosVersionIn(node.osImage) !== undefined;
+  try {
+    const os = ports.talos.of(machine);
+    const { is, seen } = await os.presence(signal);
+    if (is !== "ours") return isRunning ? { is: "unread", error: `Talos on ${machine} does not accept requests (${seen})` } : undefined;
+    isRunning = true;
+    const [{ system, text }, stored, bootId, { ready, stage }] = await Promise.all([
+      readRunning(machine, ports, signal),
+      os.storedConfiguration?.(signal),
+      os.bootId(signal),
+      os.status(signal),
+    ]);
+    const showsStored = os.storedConfiguration !== undefined && isAtLeast(system.version, 1, 10);
+    const sighting = { id: copyIdOf(text), bootId, isDiskUnchanged: showsStored && stored === undefined };
+    const isUnstored = stored === undefined ? isTrial(ports.followed.of(machine), sighting) : differ(stored, text, ports);
+    const isHealthy = stage === "running" && ready && (node?.ready ?? "true") === "true";
+    return { text, system, sighting, obstacle: isUnstored ? "unstored" : isHealthy ? undefined : "unhealthy" };
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    return isRunning ? { is: "unread", error: explain(error) } : undefined;
+  }
+}
+
+const differ = (one: string, other: string, { configs }: Following): boolean =>
+  one !== other && (configs.fingerprint?.(one) ?? one) !== (configs.fingerprint?.(other) ?? other);
