@@ -107,6 +107,7 @@ defaults:                        # default settings for all machines
     # netboot: pxe               # or http, media, first: how a machine boots from the network
     # diskBoot: auto             # or exit, exit-1, sanboot: how iPXE hands over to the local disk
     # unchecked: [machine.features.newKey]   # leave these keys to Talos to validate
+    # follow: true               # another tool owns the configuration and the versions
     # dhcpHostname: true         # the DHCP server sends host names
   bmc:
     user: lightsout              # a separate account; the operator role is enough for power

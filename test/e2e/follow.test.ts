@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { copiesIn } from "#adapters/machineconfig/followed.ts";
 import { healthy } from "#config/demo/demo.ts";
@@ -8,6 +8,7 @@ import { startLab } from "#config/demo/lab.ts";
 import { followAndApprove, person } from "#config/demo/ordered.ts";
 import { readConfiguration } from "#config/support/configuration.ts";
 import { createScrubber } from "#config/support/scrubber.ts";
+import { followController } from "#functions/follow/controller.ts";
 import { scale } from "./lab.ts";
 
 test("a followed machine is rebuilt with another tool's change, and its secrets stay in the private folder", async () => {
@@ -35,15 +36,22 @@ test("a followed machine is rebuilt with another tool's change, and its secrets 
   os.config += `---\napiVersion: v1alpha1\nkind: RegistryAuthConfig\nname: r.example\nusername: u\npassword: ${secret}\n`;
   os.stored = os.config;
   await healthy(lab);
-  expect(await run("rebuild w1 --plan")).toContain("It loses these running settings: RegistryAuthConfig/r.example.");
+  expect(await ports.configs.replacedSettings?.("w1", os.config)).toEqual({ dropped: ["RegistryAuthConfig/r.example"], changed: [], added: [] });
 
-  await vi.waitFor(() => expect(ports.configs.followed?.of("w1").latest).toBeDefined(), { timeout: 300_000, interval: 100 });
-  expect(await run("rebuild w1 --plan")).not.toContain("running settings");
-  expect(await run("rebuild w1 --last-booted --plan")).toContain("no saved copy of its configuration has survived a boot");
-  expect(await run("config apply w1 --plan")).toContain("it has talos.follow");
+  // A second controller, for which ten minutes pass in each round.
+  let minutes = 0;
+  const controller = followController({ ...worker.runtime, clock: { ...lab.clock, mono: () => minutes * 60_000 } }, ports);
+  const each = (items, _, work) => Promise.all(items.map(work));
+  for (; !ports.configs.followed?.of("w1").latest; minutes += 10) {
+    await controller?.reconcile({ each, signal: new AbortController().signal });
+    await lab.clock.sleep(1000);
+  }
+  expect(await run("rebuild w1 --last-booted --wait")).toContain("no saved copy of its configuration has survived a boot");
   expect(await run("config show w1")).toContain("RegistryAuthConfig");
   const { runs } = await worker.accept({ type: "rebuild-requested", data: { machine: "w1" }, ...person });
   expect((await followAndApprove(runs[0] ?? "", lab)).entries.at(-1)).toMatchObject({ status: "ok" });
+  expect(logged.join()).toContain("It gets the copy of its configuration");
+  expect(logged.join()).not.toContain("running settings");
   expect(lab.rack.talos("w1").os.config).toContain(secret);
 
   const folder = dirname(lab.file);

@@ -9,7 +9,7 @@ import { endOf } from "../clusters.ts";
 import { startSite } from "../control-plane/site.ts";
 import { only } from "../controllers.ts";
 
-/** A site whose worker `w-01` follows. Its machines run a newer Talos than lightsout.yaml declares. */
+/** A site whose worker `w-01` follows. */
 async function start(controllers: readonly string[] = []) {
   const machines = [
     { name: "cp-01", role: "control-plane" },
@@ -138,7 +138,6 @@ test("a dead machine's question names both copies, and --last-booted installs th
   await site.answer(first.run, false);
   await endOf(site, first.run);
 
-  // The machine answers again after the restart that reads its disks.
   const second = await site.question({ lastBooted: true });
   expect(second.ask).toContain("It loses these running settings: sysctl.");
   await site.answer(second.run, true);
