@@ -17,7 +17,7 @@ const atOnce = 16;
 export default defineRunbook(
   {
     id: "drift-check",
-    revision: 3,
+    revision: 4,
     on: driftCheckRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity", "restrictions"],
     timeout: "12h",

@@ -11,7 +11,6 @@ import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
 import { createDuplicates, readVirtualAddresses } from "./duplicates.ts";
 import { effectsOf, sealsToTpm } from "./effects.ts";
-import type { FollowedFiles } from "./followed.ts";
 import {
   kubernetesComponents,
   kubernetesImage,
@@ -21,7 +20,7 @@ import {
   withImage,
   withKubernetes,
 } from "./kubernetes.ts";
-import type { ConfigProblem, Declared, FollowedSystem, MachineConfigs, Stated, Target } from "./port.ts";
+import type { ConfigProblem, Declared, FollowedMachines, FollowedSystem, MachineConfigs, Stated, Target } from "./port.ts";
 import { redact } from "./redact.ts";
 import { replacedSettings } from "./replaced-settings.ts";
 import { replacementProblems } from "./rules/replaced-installer.ts";
@@ -65,6 +64,12 @@ export interface Declaration {
   readonly dhcpHostname?: boolean;
   /** Paths that Lightsout does not check, and leaves to Talos. */
   readonly unchecked?: readonly string[];
+}
+
+/** The followed machines, with their files. */
+export interface FollowedFiles extends FollowedMachines {
+  /** Replaces the parts of a declaration that are known from the machine. */
+  declare(machine: string, declaration: Declaration, copy?: Target["copy"]): Declaration;
 }
 
 /** Reports whether other users could change a file, with the command that fixes this; `undefined` if nobody else can. */

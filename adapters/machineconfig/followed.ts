@@ -6,14 +6,8 @@ import { isSameJson } from "#events";
 import { isAbsent } from "../files/error.ts";
 import { readBytes, readTextSync } from "../files/read.ts";
 import { writePrivate } from "../private-file.ts";
-import type { Declaration } from "./configs.ts";
-import { copyIdOf, type Followed, type FollowedMachines, type Target } from "./port.ts";
-
-/** The followed machines, with their files. */
-export interface FollowedFiles extends FollowedMachines {
-  /** Replaces the parts of a declaration that are known from the machine. */
-  declare(machine: string, declaration: Declaration, copy?: Target["copy"]): Declaration;
-}
+import type { FollowedFiles } from "./configs.ts";
+import { copyIdOf, type Followed } from "./port.ts";
 
 const copy = z.object({ id: z.string().regex(/^[\da-f]{16}$/), savedAt: z.number(), confirmedAt: z.number(), bootId: z.string() });
 const system = z.object({

@@ -36,7 +36,11 @@ test("a followed machine is rebuilt with another tool's change, and its secrets 
   os.config += `---\napiVersion: v1alpha1\nkind: RegistryAuthConfig\nname: r.example\nusername: u\npassword: ${secret}\n`;
   os.stored = os.config;
   await healthy(lab);
-  expect(await ports.configs.replacedSettings?.("w1", os.config)).toEqual({ dropped: ["RegistryAuthConfig/r.example"], changed: [], added: [] });
+  expect(await ports.configs.replacedSettings?.("w1", os.config)).toEqual({
+    dropped: ["RegistryAuthConfig/r.example"],
+    changed: [],
+    added: [],
+  });
 
   // A second controller, for which ten minutes pass in each round.
   let minutes = 0;

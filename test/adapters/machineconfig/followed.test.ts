@@ -59,7 +59,11 @@ test("only the latest and the booted copy are kept, and an edited file is never 
 
   writeFileSync(join(folder, `${copyIdOf(c)}.yaml`), "mine");
   for (const text of [c, b]) await followed.save("w1", text, { latest: copyOf(text) });
-  expect(files().map((name) => readFileSync(join(folder, name), "utf8")).toSorted()).toEqual([a, b, "mine"].toSorted());
+  expect(
+    files()
+      .map((name) => readFileSync(join(folder, name), "utf8"))
+      .toSorted(),
+  ).toEqual([a, b, "mine"].toSorted());
 });
 
 test("without a copy, or with a damaged index, the error says when a copy is saved", async () => {

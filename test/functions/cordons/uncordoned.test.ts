@@ -33,7 +33,10 @@ test("a quarantined Node that someone else uncordons is listed until it is cordo
 
 test("a quarantine that never had a cordon is not listed as uncordoned", async () => {
   const site = await start();
-  await site.runtime.ledger.change("w-01", (now) => ({ ...now, quarantine: { reason: "wrong serial", run: "r", since: "2026-01-01T00:00:00Z" } }));
+  await site.runtime.ledger.change("w-01", (now) => ({
+    ...now,
+    quarantine: { reason: "wrong serial", run: "r", since: "2026-01-01T00:00:00Z" },
+  }));
   await site.pass(5);
   expect((await site.entries()).map(({ kind }) => kind)).toEqual(["quarantine"]);
 });

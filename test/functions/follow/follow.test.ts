@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { DeviceError } from "#events";
 import configRollout from "#functions/config-rollout.ts";
 import driftCheck from "#functions/drift-check.ts";
-import { lineOf } from "#functions/testing/configs.ts";
 import rebuild from "#functions/rebuild.ts";
+import { lineOf } from "#functions/testing/configs.ts";
 import upgrade from "#functions/upgrade.ts";
 import { endOf } from "../clusters.ts";
 import { startSite } from "../control-plane/site.ts";
@@ -11,11 +11,7 @@ import { only } from "../controllers.ts";
 
 /** A site whose worker `w-01` follows. */
 async function start(controllers: readonly string[] = []) {
-  const machines = [
-    { name: "cp-01", role: "control-plane" },
-    { name: "w-01", disposable: true },
-    { name: "w-02" },
-  ];
+  const machines = [{ name: "cp-01", role: "control-plane" }, { name: "w-01", disposable: true }, { name: "w-02" }];
   const adapt = only(["follow", "attention", "recovery", "talos", ...controllers]);
   const site = await startSite({ machines, etcd: true, adapt, functions: [rebuild, configRollout, driftCheck, upgrade] });
   const { configs, ports } = site.world;
@@ -90,7 +86,9 @@ test.for(["staged", "try"] as const)("a %s change is not saved, and that is list
   const { latest } = site.saved();
   Object.assign(latest, { confirmedAt: latest.confirmedAt - 2 * 86_400_000 });
   await site.pass(40);
-  expect(await site.entries()).toMatchObject([{ kind: "stale-copy", machines: ["w-01"], why: expect.stringContaining("staged or on trial") }]);
+  expect(await site.entries()).toMatchObject([
+    { kind: "stale-copy", machines: ["w-01"], why: expect.stringContaining("staged or on trial") },
+  ]);
   site.change(add("sysctl: 2"));
   await site.pass(17);
   expect(await site.entries()).toEqual([]);
@@ -134,7 +132,9 @@ test("a dead machine's question names both copies, and --last-booted installs th
   site.box.hang();
   await site.pass(2);
   const first = await site.question();
-  expect(first.ask).toMatch(/saved \d+m.* ago, and last confirmed .* ago\. It has not booted with the changes to sysctl\. .*saved 1h.*--last-booted/);
+  expect(first.ask).toMatch(
+    /saved \d+m.* ago, and last confirmed .* ago\. It has not booted with the changes to sysctl\. .*saved 1h.*--last-booted/,
+  );
   await site.answer(first.run, false);
   await endOf(site, first.run);
 
