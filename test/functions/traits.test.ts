@@ -29,14 +29,21 @@ test("only these runbooks wait for quiet hours, restart one of two control plane
 test("every runbook that works on a machine takes it from one that only changes cluster records", () => {
   const precedence = createPrecedence(runbooks);
   const holders = idsWhere(({ worksOn }) => worksOn === "cluster-records");
-  expect(holders).toEqual(["csr-approver", "drift-repair", "late-return"]);
+  expect(holders).toEqual(["csr-approver", "drift-repair", "late-return", "untaint"]);
   const waiting = (id) => holders.some((holder) => !precedence(waitingRun(id), waitingRun(holder)));
   expect(idsWhere((_, { acts, id }) => acts.length > 0 && waiting(id))).toEqual(holders);
 });
 
 test("the site's budget replaces the default of the runbooks that use it", () => {
   const limited = withBudgets(runbooks, config).filter(({ limit }) => limit);
-  expect(limited.map(({ id }) => id).toSorted()).toEqual(["gpu-repair", "node-lost", "reboot-request", "repair", "revive"]);
+  expect(limited.map(({ id }) => id).toSorted()).toEqual([
+    "control-plane-lost",
+    "gpu-repair",
+    "node-lost",
+    "reboot-request",
+    "repair",
+    "revive",
+  ]);
   for (const { limit } of limited) expect(limit).toEqual(config.guards.budget);
 });
 
