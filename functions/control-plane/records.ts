@@ -56,6 +56,8 @@ export interface MemberState {
   readonly wasUnwatched?: boolean;
   /** Why it is not power-cycled, or which run handles it. */
   readonly note?: string;
+  /** The run that is recovering it, and needs nothing from a person. */
+  readonly recoveredBy?: string | undefined;
   /** The last `quorum-lost` run that was started for this silence, and when. */
   readonly proposal?: { readonly run: string; readonly at: number };
 }

@@ -5,14 +5,23 @@ import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-p
 /** Adds the control planes that do not respond, and what happens to each. */
 function withSilent(problem: Problem, silent: readonly (readonly [string, MemberState])[]): Problem {
   const machines = silent.map(([machine]) => machine);
-  const [first] = machines;
-  if (first === undefined) return problem;
+  if (machines.length === 0) return problem;
+  const runs = new Set(silent.flatMap(([, { recoveredBy }]) => recoveredBy ?? []));
+  // A forced power cycle would interrupt the boot of a machine that is being recovered.
+  const [unattended] = silent.find(([, { recoveredBy }]) => recoveredBy === undefined) ?? [];
+  const { hands: _, ...withoutHands } = problem;
   return {
-    ...problem,
+    ...(unattended === undefined ? withoutHands : problem),
     machines,
+    // The grace period has shown that this is no short interruption.
+    ...(silent.some(([, { hasLasted }]) => hasLasted) && { afterMs: 0 }),
     what: `The Kubernetes API is not responding, nor ${machines.length === 1 ? "is the control plane" : "are the control planes"} ${listed(machines)}`,
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
-    commands: [...problem.commands, lightsout("power cycle", first, "--hard", "--confirm", first)],
+    commands: [
+      ...[...runs].map((run) => lightsout("show", run)),
+      ...problem.commands,
+      ...(unattended === undefined ? [] : [lightsout("power cycle", unattended, "--hard", "--confirm", unattended)]),
+    ],
   };
 }
 
