@@ -30,7 +30,7 @@ import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { quorumLossController } from "#functions/control-plane/quorum-loss-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
-import { rejectedChanges } from "#functions/cordons/problems.ts";
+import { findUncordoned, rejectedChanges } from "#functions/cordons/problems.ts";
 import { consolesController } from "#functions/crashes/console-recorder.ts";
 import { crashesController } from "#functions/crashes/controller.ts";
 import { createRecentOutput } from "#functions/crashes/recent-output.ts";
@@ -45,6 +45,7 @@ import { driftSource } from "#functions/drift/problems.ts";
 import { firmwareController } from "#functions/firmware/controller.ts";
 import { firmwareDriftController } from "#functions/firmware/drift-controller.ts";
 import { nodeChanges } from "#functions/fleet/node-changes.ts";
+import { followController } from "#functions/follow/controller.ts";
 import { gpusController } from "#functions/gpus/controller.ts";
 import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
@@ -217,6 +218,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && recorded.length > 0 && consolesController(runtime, consoles), source: "consoles" },
     { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
     { controller: driftController(worker, ports, drift), source: driftSource, isDerived: true },
+    { controller: followController(runtime, ports), source: "follow" },
     { controller: accessController(runtime, ports, hostname()) },
     { controller: watchesCluster && needed && dependenciesController(runtime, ports.cluster, needed), source: "dependencies" },
     { controller: watchesCluster && activityController(runtime, ports) },
@@ -279,6 +281,7 @@ function derivedSources(config: Config, { ports, worker: { runtime } }: WatcherO
     "faulty-parts": () => findFaultyParts(runtime, ports),
     "failed-taint": () => findFailedTaint(runtime, ports),
     "rejected-change": rejectedChanges(runtime),
+    uncordoned: () => findUncordoned(runtime, ports),
     "gpus-aside": () => findSetAside(ports),
   };
 }

@@ -136,6 +136,7 @@ const kinds = {
   "no-cluster": { explains: ["cluster", "off"], isHarmless: true },
   "new-nodes": {},
   drift: {},
+  "stale-copy": {},
   "firmware-drift": {},
   "firmware-unread": {},
   "firmware-unmatched": {},
@@ -143,6 +144,7 @@ const kinds = {
   "kubernetes-upgrade": {},
   snapshots: {},
   "foreign-cordon": {},
+  uncordoned: {},
 
   // The control plane
   etcd: { covers: "etcd", explains: ["quorum"] },

@@ -9,6 +9,8 @@ import { hasBmcThatCuts } from "../../rules/ladder.ts";
 import { beyond } from "../../rules/system-changes.ts";
 import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
 import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
+import { refreshVersions } from "./followed.ts";
+import { compareSettings, coversSettings, risksSettings, type SettingsFacts, settingsPlan, settingsSentences } from "./lost-settings.ts";
 import { planRebuild, type RebuiltSystem, systemSentences } from "./rebuilt-system.ts";
 import { planReset, resetSentences } from "./reset-plan.ts";
 
@@ -23,6 +25,7 @@ export type WipeFacts = Checked & {
   readonly disks: DiskPlan;
   /** Absent once a person has agreed: from then on the system is fixed. */
   readonly system?: RebuiltSystem;
+  readonly settings?: SettingsFacts;
   /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
   readonly pods: readonly string[];
   readonly member: OwnMember;
@@ -54,6 +57,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     (now.member === null || now.member.id === shown.member?.id) &&
     (shown.oldEtcd === true || !now.oldEtcd) &&
     hasNoNewRisk(shown, now) &&
+    coversSettings(shown.settings, now.settings) &&
     beyond(shown.system?.changes ?? [], now.system?.changes ?? []).length === 0 &&
     (now.newer === undefined || now.newer === shown.newer),
 });
@@ -63,6 +67,7 @@ export const reports = (node: NodeView | undefined): boolean => node?.ready === 
 
 /** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
 export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<WipeFacts> {
+  if (!agreed) await refreshVersions(machine, ports, signal);
   const resets = agreed ? agreed.reset !== undefined : !hasBmcThatCuts(ports.inventory.machine(machine));
   const declared = await (resets ? planReset : planReinstall)(machine, ports, signal, agreed);
   const system = agreed || resets ? undefined : await planRebuild(machine, ports, signal);
@@ -89,6 +94,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
     ...checked,
+    settings: await compareSettings(machine, disks, ports, signal),
   };
 }
 
@@ -127,8 +133,8 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person, the machine would get an older Talos or another system, it has old etcd data, or no machine could check its configuration.
- * A reset without a BMC always asks.
+ * person, the machine would get an older Talos or another system, it has old etcd data, no machine could check its configuration,
+ * or it may lose settings. A reset without a BMC always asks.
  */
 async function askToWipe(machine: string, found: WipeFacts, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
@@ -141,6 +147,7 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
     ...(system ? systemSentences(system) : []),
+    ...settingsSentences(found.settings),
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
     oldEtcd &&
@@ -153,5 +160,11 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
   const changes = system?.changes ?? [];
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }), ...(changes.length > 0 && { changes }) };
   const needed = !disposable || changes.length > 0 || newer !== undefined || oldEtcd === true || unchecked !== undefined;
-  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed: needed || disks.reset !== undefined });
+  await step.approve(name, {
+    ask,
+    plan: { ...plan, ...settingsPlan(found.settings) },
+    within: "24h",
+    kinds: ["wipes"],
+    needed: needed || risksSettings(found.settings) || disks.reset !== undefined,
+  });
 }
