@@ -95,14 +95,15 @@ function requireSurvivable(
   { running, version, wanted }: { readonly running: string | undefined; readonly wanted: string; readonly version: string },
   { configs }: Planning,
 ): void {
-  for (const [which, config] of Object.entries(present({ running, declared: wanted }))) {
+  const source = configs.followed?.of(machine).latest ? "saved" : "declared";
+  for (const [which, config] of Object.entries(present({ running, [source]: wanted }))) {
     const needs = configs.needsOfState?.(config);
     if (!needs) throw refused(machine, "its configuration cannot be checked for static addresses", byHand);
     if (needs.addresses.length > 0)
       throw refused(
         machine,
         `its ${which} configuration has static addresses (${listed(needs.addresses)}), and maintenance mode uses only DHCP`,
-        `Use a DHCP reservation instead, and apply that change first: lightsout config apply ${machine}`,
+        staticAddressHint(machine, which, running !== undefined, configs),
       );
     if (needs.volumes.length > 0)
       throw refused(
@@ -116,9 +117,20 @@ function requireSurvivable(
   if (kept.length > 0)
     throw refused(
       machine,
-      `its declared configuration changes the encryption or file system of ${listed(kept)}, which a reset does not wipe`,
+      `its ${source} configuration changes the encryption or file system of ${listed(kept)}, which a reset does not wipe`,
       "Undo this change, or wipe these volumes first",
     );
+}
+
+/** @param which the configuration that has the addresses. The running one is checked first */
+function staticAddressHint(machine: string, which: string, isRunning: boolean, { followed }: Planning["configs"]): string {
+  if (which === "declared") return "Remove them from its base configuration and patches, and use a DHCP reservation instead";
+  if (which === "saved")
+    return isRunning
+      ? "A change is saved after up to 15 minutes. Repeat the command then, without --last-booted"
+      : "Configure it manually, with talosctl apply-config --insecure";
+  const how = followed?.has(machine) ? ", with the tool that owns its configuration" : `: lightsout config apply ${machine}`;
+  return `Use a DHCP reservation instead, and apply that change first${how}`;
 }
 
 /** STATE is last: a machine that loses power in between still has its configuration. */

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { DeviceError } from "#events";
 import configRollout from "#functions/config-rollout.ts";
 import driftCheck from "#functions/drift-check.ts";
@@ -10,8 +10,8 @@ import { startSite } from "../control-plane/site.ts";
 import { only } from "../controllers.ts";
 
 /** A site whose worker `w-01` follows. */
-async function start(controllers: readonly string[] = []) {
-  const machines = [{ name: "cp-01", role: "control-plane" }, { name: "w-01", disposable: true }, { name: "w-02" }];
+async function start(controllers: readonly string[] = [], facts: object = {}) {
+  const machines = [{ name: "cp-01", role: "control-plane" }, { name: "w-01", disposable: true, ...facts }, { name: "w-02" }];
   const adapt = only(["follow", "attention", "recovery", "talos", ...controllers]);
   const site = await startSite({ machines, etcd: true, adapt, functions: [rebuild, configRollout, driftCheck, upgrade] });
   const { configs, ports } = site.world;
@@ -184,4 +184,63 @@ test("no Kubernetes upgrade is proposed, because it would reach the followed mac
   await site.restart();
   await site.pass(15);
   expect(await site.entries()).toMatchObject([{ kind: "drift", machines: ["cp-01", "w-02"] }]);
+});
+
+describe("without a BMC", () => {
+  const desktop = () => start([], { withoutBmc: true });
+
+  test("a reset keeps the saved settings and the versions that another tool has just installed", async () => {
+    const site = await desktop();
+    site.change(add("encryption: luks2"));
+    await site.pass(17);
+    Object.assign(site.box.system.running, { version: "v1.13.10" });
+    site.change((text) => text.replace("kubelet: v1.36.3", "kubelet: v1.36.7"));
+    const { ask, run } = await site.question();
+    expect(ask).toMatch(/stays at v1\.13\.10\. .*It gets the copy of its configuration/);
+    expect(ask).not.toContain("loses");
+    await site.answer(run, true);
+    expect(await endOf(site, run)).toMatchObject({ status: "ok" });
+    expect(site.box.did).toMatchObject({ reset: 1, apply: 1, install: 0 });
+    expect(site.box.system.configuration).toMatch(/installer: .*:v1\.13\.10\n.*kubelet: v1\.36\.7\nencryption: luks2/s);
+  });
+
+  test("--last-booted sends the older copy, also to a machine that a failed rebuild has left in maintenance mode", async () => {
+    const site = await desktop();
+    site.box.system.configuration += "encryption: luks2\n";
+    await site.pass(17);
+    site.change(add("sysctl: 1"));
+    await site.pass(17);
+    site.box.system.faults.leasedAddress = "10.0.0.199";
+    const first = await site.question({ lastBooted: true });
+    expect(first.ask).toContain("It loses these running settings: sysctl.");
+    await site.answer(first.run, true);
+    expect(await endOf(site, first.run)).toMatchObject({ status: "failed" });
+
+    site.box.system.passingAddress = undefined;
+    await site.say("hold-released", { scope: "machine", name: "w-01" });
+    const withoutFlag = await site.question();
+    expect(withoutFlag.ask).toMatch(/in maintenance mode already.*has not booted with the changes to sysctl.*--last-booted/);
+    await site.answer(withoutFlag.run, false);
+    await endOf(site, withoutFlag.run);
+
+    const second = await site.question({ lastBooted: true });
+    await site.answer(second.run, true);
+    expect(await endOf(site, second.run)).toMatchObject({ status: "ok" });
+    expect(site.box.did).toMatchObject({ reset: 1, apply: 1 });
+    expect(["encryption", "sysctl"].map((key) => lineOf(site.box.system.configuration, key))).toEqual(["luks2", undefined]);
+  });
+
+  test("a static address is refused, with advice that works for a followed machine", async () => {
+    const site = await desktop();
+    const refusal = (reason: RegExp) => ({ status: "refused", reason: expect.stringMatching(reason) });
+    const inCopy = refusal(/its saved configuration has static addresses.*15 minutes.*without --last-booted/);
+    site.box.system.configuration += "staticAddress: 10.0.0.7\n";
+    await site.pass(17);
+    expect(await site.rebuild()).toEqual(refusal(/its running configuration has static addresses.*with the tool that owns/));
+    site.change((text) => text.replace("staticAddress: 10.0.0.7\n", ""));
+    expect(await site.rebuild()).toEqual(inCopy);
+    await site.pass(15);
+    expect(await site.rebuild({ lastBooted: true })).toEqual(inCopy);
+    expect((await site.question()).ask).toContain("Reset w-01");
+  });
 });

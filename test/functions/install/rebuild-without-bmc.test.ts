@@ -55,6 +55,12 @@ test("it asks even for a disposable machine, and names the risks", async () => {
   wasUntouched(rig.box);
 });
 
+test("the question names the running settings that the reset would drop", async () => {
+  const rig = await desktop();
+  rig.box.system.configuration += "encryption: luks2\n";
+  expect(await questionOf(rig, await request(rig))).toContain("It loses these running settings: encryption.");
+});
+
 test.for(["v1.12.4", "v1.14.1"])("Talos stays at %s, whatever is declared", async (version) => {
   const rig = await desktop();
   runVersion(rig.box, version);
