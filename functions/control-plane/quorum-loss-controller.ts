@@ -8,7 +8,9 @@ import {
   milliseconds,
   type Runs,
   type RuntimeContext,
+  recordChanges,
   resyncMs,
+  withRest,
 } from "#events";
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
@@ -16,7 +18,15 @@ import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { askQuorum, askWorkers } from "../probes/quorum.ts";
 import { quorumLoss } from "./etcd-problems.ts";
 import { createProposer } from "./proposals.ts";
-import { type ApiOutage, apiOutageRecord, lastEtcdReading, lastNodeRecord, type MemberState, workerWitnessRecord } from "./records.ts";
+import {
+  type ApiOutage,
+  apiOutageRecord,
+  etcdRecord,
+  lastEtcdReading,
+  lastNodeRecord,
+  type MemberState,
+  workerWitnessRecord,
+} from "./records.ts";
 import type { MemberSeen } from "./rules/quorum-loss.ts";
 
 const everyMs = 60_000;
@@ -69,7 +79,7 @@ export function quorumLossController(
 
   /** Stores the facts that no watch announces. */
   const storeReadings = async (signal: AbortSignal): Promise<void> => {
-    if (clock.mono() - readAt < resyncMs) return;
+    if (clock.mono() - readAt < resyncMs / 2) return;
     readAt = clock.mono();
     for (const [machine, { ready }] of nodes) if (ready === "true") await storeDaemonSets(machine, signal);
     if (ports.policy.quorumLoss !== "power-cycle") return;
@@ -107,37 +117,42 @@ export function quorumLossController(
     await save(await propose({ ...before, members }));
   };
 
-  return {
-    name: "quorum-loss",
-    task: "recover control planes while the Kubernetes API is down",
-    runsOn: "leader",
-    isCritical: true,
-    everyMs,
-    watch({ wake }) {
-      let wasReachable: boolean | undefined;
-      const wanted = new Set(names);
-      return observed.watch(({ changed, reachable }) => {
-        if (reachable !== wasReachable) wake();
-        wasReachable = reachable;
-        for (const node of reachable ? changed : []) {
-          if (node.machine === undefined || !wanted.has(node.machine)) continue;
-          if (!isSameJson(factsOf(node), factsOf(nodes.get(node.machine)) ?? null)) wake();
-          nodes.set(node.machine, node);
+  // An open watch can outlast the quorum.
+  const inputs = [recordChanges(picture, { seen: (key) => key === etcdRecord.key })];
+  return withRest(
+    { clock, inputs },
+    {
+      name: "quorum-loss",
+      task: "recover control planes while the Kubernetes API is down",
+      runsOn: "leader",
+      isCritical: true,
+      everyMs,
+      watch({ wake }) {
+        let wasReachable: boolean | undefined;
+        const wanted = new Set(names);
+        return observed.watch(({ changed, reachable }) => {
+          if (reachable !== wasReachable) wake();
+          wasReachable = reachable;
+          for (const node of reachable ? changed : []) {
+            if (node.machine === undefined || !wanted.has(node.machine)) continue;
+            if (!isSameJson(factsOf(node), factsOf(nodes.get(node.machine)) ?? null)) wake();
+            nodes.set(node.machine, node);
+          }
+        });
+      },
+      async reconcile({ signal }): Promise<number | undefined> {
+        const seen = cluster.seen();
+        if (!seen) return undefined;
+        for (const [machine, node] of nodes) await storeNode(machine, node);
+        const etcd = await lastEtcdReading(runtime);
+        if (seen.reachable && !(etcd && quorumLoss(etcd))) {
+          await endOutage();
+          await storeReadings(signal);
+          return resyncMs;
         }
-      });
+        await followOutage(signal);
+        return outageEveryMs;
+      },
     },
-    async reconcile({ signal }): Promise<number | undefined> {
-      const seen = cluster.seen();
-      if (!seen) return undefined;
-      for (const [machine, node] of nodes) await storeNode(machine, node);
-      const etcd = await lastEtcdReading(runtime);
-      if (seen.reachable && !(etcd && quorumLoss(etcd))) {
-        await endOutage();
-        await storeReadings(signal);
-        return undefined;
-      }
-      await followOutage(signal);
-      return outageEveryMs;
-    },
-  };
+  );
 }

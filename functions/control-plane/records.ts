@@ -15,7 +15,7 @@ export interface EtcdReading extends EtcdState {
   readonly lastAlarms: readonly EtcdAlarm[];
 }
 
-const etcdRecord = singleRecord<EtcdReading>("seen", "control-plane.etcd", { isHeartbeat: true });
+export const etcdRecord = singleRecord<EtcdReading>("seen", "control-plane.etcd", { isHeartbeat: true });
 /** An unchanged reading is written this often, so that other instances can tell that it is current. */
 const refreshMs = 5 * 60_000;
 const staleMs = 8 * 60_000;

@@ -131,7 +131,7 @@ describe.concurrent("requests of people", () => {
     context.expect(await recovered(scene, "gpu")).toEqual(backInService);
   });
 
-  test("if a technician switches on a tainted machine, the taint is removed at once, the run ends, and a person is asked", async (context) => {
+  test("if a technician switches on a tainted machine, the taint is removed at once, and the new boot is verified", async (context) => {
     const scene = await startScene(context);
     const { kube } = scene.rack;
     kube.intercept(({ path }) => (path.includes("volumeattachments") ? { code: 503, body: { kind: "Status", code: 503 } } : undefined));
@@ -139,9 +139,9 @@ describe.concurrent("requests of people", () => {
     await scene.until("it is tainted", () => scene.tainted("gpu"));
     scene.host("gpu").press("on", "button");
     const { last } = await scene.ended("gpu");
-    context.expect(last).toMatchObject({ status: "failed", reason: context.expect.stringContaining("is on although it should stay off") });
+    context.expect(last).toMatchObject({ status: "ok" });
     context.expect(scene.tainted("gpu")).toBe(false);
-    context.expect((await why(scene)).ledger.quarantine).toBeDefined();
+    context.expect((await why(scene)).ledger.quarantine).toBeUndefined();
     context.expect(scene.counts("gpu")).toEqual({ off: 1, on: 1, reset: 0 });
   });
 });

@@ -342,8 +342,10 @@ describe.skipIf(!chromium)("the dashboard in Chromium", () => {
       await sees(page, /available, \d+ unplanned outages/);
       await sees(page, "Stopped responding");
       await expectUsable(page);
+      await button(page, "7 days").click();
+      await expect.poll(() => page.getByText(/did not observe 12/).count(), patiently).toBe(0);
       await button(page, "90 days").click();
-      await sees(page, /did not observe 65/);
+      await sees(page, /did not observe 12/);
       await page.locator("a.report-lane", { hasText: "gpu" }).click();
       await expect.poll(() => page.locator("a.report-lane").count(), patiently).toBe(1);
     }

@@ -58,7 +58,7 @@ describe.concurrent("an act behind the bridge happens at most once", () => {
     const run = await site.send("press");
     context.expect(await site.ended(run)).toMatch(/exited with code 1, and it is unknown whether settle-node happened/);
     await site.scene.call("POST", `/v1/runs/${run}/resume`, { step: "press", word: "happened" });
-    await site.scene.until("it goes on", async () => (await site.journal(run)).at(-1).is === "finished");
+    await site.scene.until("it goes on", async () => (await site.scene.lightsout.worker.runs.get(run)).status === "finished");
     context.expect([await site.ended(run), requests(site)]).toEqual(["ok", 1]);
   });
 
