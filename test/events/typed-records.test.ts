@@ -24,6 +24,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/* talosRecord",
     "seen/accepted.* acceptancesRecord",
     "seen/alerts.unusable unusableRecord",
+    "seen/api-outage.now apiOutageRecord",
     "seen/attention.delays delaysRecord",
     "seen/baseline.* baselineRecord",
     "seen/bmc-alerts.* alertsRecord",
@@ -31,6 +32,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/boots.* bootsRecord",
     "seen/ceph-blocklist.* blocklistRecord",
     "seen/checks.* checksRecord",
+    "seen/control-plane-node.* lastNodeRecord",
     "seen/control-plane.etcd etcdRecord (heartbeat)",
     "seen/drift.compared comparedRecord",
     "seen/executing.* executing (heartbeat)",
@@ -61,6 +63,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/trial.* trialRecord",
     "seen/unknown-boots visitsRecord",
     "seen/watch.cluster watchRecord (heartbeat)",
+    "seen/worker-witness.now workerWitnessRecord",
   ]);
 });
 

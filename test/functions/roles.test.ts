@@ -63,7 +63,7 @@ test("a lost control plane waits while another member is not healthy, and nothin
 
 test("a run that waits for etcd in the middle of its work frees its slot, so that the other control plane can be recovered", async () => {
   const rig = await startRig({ machines: [...rack, ...controlPlanes(3)], etcd: true });
-  rig.world.api.drainMs = 300_000;
+  rig.world.api.drainMs = 30_000;
   const run = await rig.say("power-cycle", { machine: "cp-01" });
   await rig.until("it drains", () => rig.world.machine("cp-01").did.drain === 1);
   const recovery = await lost(rig, "cp-02");

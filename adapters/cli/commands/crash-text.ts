@@ -1,5 +1,5 @@
 import type { Crash, CrashSource, CrashSummary, CrashText } from "#adapters/operator/crashes.ts";
-import { humanDuration } from "#events";
+import { humanDuration } from "#plain";
 import { segment } from "../client.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";

@@ -1,4 +1,4 @@
-import { machineRebootRequested, type Step, TerminalError } from "#events";
+import { machineRebootRequested, type Step, shellWord, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { endsOf } from "../../fragments/dispatch.ts";
 import { healthyMember } from "../../fragments/joined.ts";
@@ -30,10 +30,11 @@ export async function joinControlPlanes(first: string, machines: readonly string
     if (!joined) failed.push(machine);
     else if ("absent" in joined) absent.push(`${machine} (${joined.absent})`);
   }
-  if (failed.length === 0) return absent;
+  const [example] = failed;
+  if (example === undefined) return absent;
   const each = failed.map((machine) => `${machine} has not become a healthy member of etcd`);
   throw new TerminalError(`etcd is running on ${first}, but ${each.join(", and ")}`, {
-    hint: `Do not repeat this command. Check \`lightsout why ${failed[0]}\` and \`talosctl -n ${failed[0]} service etcd\``,
+    hint: `Do not repeat this command. Check \`lightsout why ${shellWord(example)}\` and \`talosctl -n ${shellWord(example)} service etcd\``,
   });
 }
 

@@ -163,7 +163,7 @@ export function requireWiped(machine: string, disks: readonly TalosDisk[]): void
     .flatMap(({ signatures }) => signatures)
     .filter(({ found, label = "" }) => found !== "" && ["EPHEMERAL", ...promotable].includes(label));
   if (left.length === 0) return;
-  const wipe = `talosctl -n ${machine} wipe disk --insecure ${left.map(({ volume }) => shellWord(volume)).join(" ")}`;
+  const wipe = `talosctl -n ${machine} wipe disk --insecure ${left.map((one) => shellWord(one.volume)).join(" ")}`;
   throw new RefusedError(`${machine} is in maintenance mode, but still has old data in ${listed(left.map(({ label = "" }) => label))}`, {
     hint: `Its configuration was not sent. Wipe the data (${wipe}), then ${howToRepeat(machine)}`,
   });
