@@ -27,7 +27,7 @@ export const poolIn = (world: FakeWorld): readonly FakeMachine[] => world.machin
 export const takesPods = ({ isReady, node }: FakeMachine): boolean => isReady() && node.exists && !node.unschedulable;
 
 /** The limit of watts for a site with so many other machines. It is too low for the whole pool. */
-const limitOf = (others: number): number => others * 420 + 3300;
+export const limitOf = (others: number): number => others * 420 + 3300;
 export const limitIn = (world: FakeWorld): number => limitOf(world.machines().length - gpuMachines.length);
 
 /** The pool's minimum, so many milliseconds into a history. Histories begin at midnight. */

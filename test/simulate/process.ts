@@ -41,7 +41,7 @@ import { alertmanager } from "./alerts.ts";
 import { withFirmware } from "./firmware-site.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
-import { type Capacity, gpuMachines, plainPoolsYaml, poolYaml } from "./pool.ts";
+import { type Capacity, gpuMachines, limitOf, plainPoolsYaml, poolYaml } from "./pool.ts";
 import type { Repairs } from "./sickness.ts";
 import { createTerminal, type Typed } from "./terminal.ts";
 
@@ -94,9 +94,10 @@ export function configOf(site: Shape, changes = 0): Config {
   return withControlPlanes(site.fastPaths ? withCutRestarting(declared) : declared, site);
 }
 
-const withControlPlanes = (config: Config, { oneControlPlane, quorumLoss }: Shape): Config => ({
+const withControlPlanes = (config: Config, { capacity, machines, oneControlPlane, quorumLoss }: Shape): Config => ({
   ...config,
   ...(oneControlPlane && { machines: config.machines.filter(({ name, role }) => role === "worker" || name === "cp-1") }),
+  ...(oneControlPlane && capacity && { watts: { ...config.watts, limit: limitOf(machines - 2) } }),
   ...(quorumLoss && { guards: { ...config.guards, quorumLoss: "power-cycle" } }),
 });
 
