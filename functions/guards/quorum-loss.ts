@@ -83,14 +83,16 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     return hindrance && wait(hindrance.why);
   };
 
-  const findWitness = async (seen: QuorumSeen, restarts: readonly Restart[]): Promise<string | undefined> => {
-    if (seen.members.some(({ is }) => is === "answering"))
-      return memberWitness(
-        seen,
-        restarts.map(({ machine }) => machine),
-      );
+  /** What confirms the outage, and the workers that contradict it. */
+  const findWitness = async (
+    seen: QuorumSeen,
+    restarts: readonly Restart[],
+  ): Promise<{ witness: string | undefined; withApi: string[] }> => {
+    const restarted = restarts.map(({ machine }) => machine);
+    if (seen.members.some(({ is }) => is === "answering")) return { witness: memberWitness(seen, restarted), withApi: [] };
     const { withApi, withoutApi } = await askWorkers(ports);
-    return withApi.length === 0 && withoutApi.length > 0 ? `${listed(withoutApi)} cannot reach the API either` : undefined;
+    const isConfirmed = withApi.length === 0 && withoutApi.length > 0;
+    return { witness: isConfirmed ? `${listed(withoutApi)} cannot reach the API either` : undefined, withApi };
   };
 
   const judge = async (intent: ActIntent): Promise<Answer> => {
@@ -117,7 +119,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (marks.length > 0 && clock.now() - outage.since < maintenanceMs)
       return wait(`${maintenance}. Lightsout asks for approval if this lasts for ${maintenanceMs / 60_000} minutes`);
 
-    const witness = await findWitness(seen, restarts);
+    const { withApi, witness } = await findWitness(seen, restarts);
     const doubts: Doubts = {};
     for (const { machine: other } of restarts.filter((restart) => !isAnswering(restart.machine, seen)))
       doubts[`after ${other}`] = `${other} was power-cycled, and still does not respond`;
@@ -126,6 +128,8 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (member.refusesConnections) doubts.refuses = `${machine} refuses connections, so its kernel may still run`;
     if (!node || state.wasUnwatched) doubts.unwatched = `Lightsout was not watching when ${machine} went down`;
     if (witness === undefined) doubts.unconfirmed = unconfirmed;
+    if (withApi.length > 0)
+      doubts.contradicted = `${listed(withApi)} can still reach an API server. Check the route first: a power cycle could stop a healthy cluster`;
     if (ports.policy.quorumLoss !== "power-cycle")
       doubts.setting = witness === undefined ? "" : `The outage is confirmed: ${witness}. You are asked because guards.quorumLoss is ask`;
     const about = Object.keys(doubts);

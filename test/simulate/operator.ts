@@ -3,6 +3,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Shown } from "./attention.ts";
 import { causesOf, isMeantToServe } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
+import { heedsWarning } from "./people.ts";
 import type { Scene } from "./scene.ts";
 import { mend } from "./sickness.ts";
 import { ago, type Story } from "./story.ts";
@@ -93,6 +94,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
           mend(scene, machine);
         }
       if (command === undefined || listedMs < noticeMs) continue;
+      if (command.startsWith("lightsout approve") && heedsWarning(`${entry.what} ${entry.why}`, world)) continue;
       if (!last || last.refusal !== undefined || (!onlyShows.test(command) && now - last.at >= againMs)) await type(entry, command);
     }
   };

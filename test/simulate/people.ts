@@ -56,12 +56,16 @@ const ofRun = (
 });
 
 /** Answers the open question of a run. */
-export async function answer({ store, send }: Scene, { run, subject }: RunSummary, approve: boolean): Promise<void> {
+export async function answer({ store, send, world }: Scene, { run, subject }: RunSummary, approve: boolean): Promise<void> {
   const asked = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "asked");
-  if (asked?.is !== "asked") return;
+  if (asked?.is !== "asked" || (approve && heedsWarning(asked.ask, world))) return;
   const { digest, nonce, step } = asked;
   send(approvalDecided.type, { run, step, nonce, digest, approve });
 }
+
+/** A person who is warned that the control planes may be healthy checks their consoles, and approves no cut if one runs. */
+export const heedsWarning = (question: string, world: Scene["world"]): boolean =>
+  question.includes("may be healthy") && world.machines().some(({ host, up }) => host.isUnrouted && up());
 
 /** Checks the machine of a parked run as a person would, and reports whether the act happened. */
 export async function reportOutcome({ send, store, world }: Scene, { key, run, step = "", subject }: RunSummary): Promise<void> {

@@ -179,7 +179,7 @@ describe("with guards.quorumLoss: power-cycle", () => {
     hang(site, "cp-1");
   };
   test.each([
-    ["only Lightsout's route has failed", unroute, /only Lightsout's route/],
+    ["only Lightsout's route has failed", unroute, /only Lightsout's route.*can still reach an API server/],
     ["no worker has KubePrism", withoutKubePrism, /no worker confirms/],
     ["it is off", (site) => site.world.machine("cp-1").press("off"), /somebody may be working on it/],
   ])("asks if %s", async (_, fail, reason) => {
