@@ -17,7 +17,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { declarationOf, type FirmwareDrift, firmwareDriftRecord, storeDrift } from "./drift-records.ts";
-import { driftProblems, unmatchedProblems } from "./problems.ts";
+import { driftProblems, type Obstacle, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
 import { flashRecord } from "./records.ts";
 
@@ -85,11 +85,12 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
         );
         const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
         const seen = await bucketCopy(picture, "seen");
-        const hasUpdate = ({ name }: Machine): boolean => {
+        const obstacleOf = ({ name }: Machine): Obstacle | undefined => {
+          if (powerRecord.in(seen, name)?.silent) return "silent";
           const { boot, running, staged } = flashRecord.in(seen, name) ?? {};
-          return (boot ?? running ?? staged) !== undefined;
+          return (boot ?? running ?? staged) === undefined ? undefined : "update";
         };
-        return [...unmatched, ...driftProblems(idle.map((one) => ({ ...one, hasUpdate: hasUpdate(one.machine) })))];
+        return [...unmatched, ...driftProblems(idle.map((one) => ({ ...one, obstacle: obstacleOf(one.machine) })))];
       },
     },
   );

@@ -3,8 +3,14 @@ import { lightsout, listed, type Problem } from "#events";
 import type { FirmwareDrift } from "./drift-records.ts";
 import { differencesText } from "./rules/declared.ts";
 
-/** `hasUpdate`: an update is staged or unfinished, so a rollout would be refused. */
-type Compared = FirmwareDrift & { readonly machine: Machine; readonly hasUpdate?: boolean };
+/** What to do first, for each reason why a rollout would be refused. */
+const obstacles = {
+  silent: "Restore the connection to the BMC, which does not respond",
+  update: "Let the update on the BMC finish. If it is staged, apply it with a power cycle, or delete its job",
+};
+export type Obstacle = keyof typeof obstacles;
+
+type Compared = FirmwareDrift & { readonly machine: Machine; readonly obstacle?: Obstacle | undefined };
 
 const maxNamed = 20;
 /** Long enough for two more readings. */
@@ -21,12 +27,10 @@ function differing(pool: string, all: readonly Compared[]): Problem[] {
   const [first] = some;
   if (!first) return [];
   const machines = namesOf(some);
-  const fixable = namesOf(some.filter(({ differences, hasUpdate }) => !hasUpdate && differences.some(({ isManual }) => !isManual)));
+  const fixable = namesOf(some.filter(({ differences, obstacle }) => !obstacle && differences.some(({ isManual }) => !isManual)));
   const update = fixable.length > maxNamed ? lightsout("firmware", undefined, "--pool", pool) : lightsout("firmware", ...fixable);
   const manual = {
-    hands: first.hasUpdate
-      ? "Let the update on the BMC finish. If it is staged, apply it with a power cycle, or delete its job"
-      : "Declare an image, correct firmware: in lightsout.yaml, or use the vendor's tools",
+    hands: first.obstacle ? obstacles[first.obstacle] : "Declare an image, correct firmware: in lightsout.yaml, or use the vendor's tools",
     commands: [lightsout("drift", ...machines.slice(0, maxNamed), "--wait")],
   };
   return [

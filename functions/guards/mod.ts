@@ -137,6 +137,8 @@ export function createGuards(
     }),
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
+    // Before `budget`: it asks silent machines for many seconds, and runs that only wait there must not hold a share of the budget.
+    quorumLossGuard(ports, options),
     budgetGuard({ reservations, now, specs: runtime.specs }),
     burstGuard({
       cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
@@ -151,7 +153,6 @@ export function createGuards(
     turnsGuard(ports, runtime),
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
-    quorumLossGuard(ports, options),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ ...ports, ledger: runtime.ledger, node, reservations, runs, now }),
     // It holds back only `power-on`, for which no run takes that slot.

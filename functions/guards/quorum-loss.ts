@@ -144,6 +144,8 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     withdrawsQuestions: true,
     concerns,
     preview: async (intent) => (concerns(intent) ? judge(intent) : other),
+    has: async ({ run }) => (await reservations.uses(slotName)).some((use) => use.run === run),
+    giveBack: ({ run }) => slot.giveBack(run),
     async check(intent) {
       if (!concerns(intent)) return other;
       // The slot lasts until a run's journal shows its power cycle. From then on, that keeps the others waiting.

@@ -240,6 +240,19 @@ describe("with guards.quorumLoss: power-cycle", () => {
     expect((await outage(site)).why).toMatch(/budget is used up.*power cycle cp-1 --hard --confirm cp-1/);
   });
 
+  test("machines that wait for their turn hold no share of the fleet's budget", async () => {
+    const site = await startSite({ ofSite: { guards: { ...automatic.guards, budget: { fleet: "2/24h" } } } });
+    hang(site, "cp-1", "cp-2", "cp-3");
+    const guards = new Set();
+    for (let step = 0; step < 60 && cuts(site).filter(Boolean).length < 2; step++) {
+      for (const { guard } of await runsOf(site, "control-plane-lost")) guards.add(guard);
+      await site.pass(0.1);
+    }
+    expect(cuts(site).toSorted()).toEqual([0, 1, 1]);
+    expect(guards).toContain("quorum-loss");
+    expect(guards).not.toContain("budget");
+  });
+
   test("after a machine that does not come back the next needs approval, and neither is cut again when the API returns", async () => {
     const site = await startSite({ ofSite: automatic });
     for (const { host } of planesOf(site)) host.neverBoots = true;

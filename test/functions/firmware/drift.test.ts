@@ -37,6 +37,17 @@ test("you are notified if the firmware cannot be read", async () => {
   expect(await entriesOf(rig)).toMatchObject([{ kind: "firmware-unread", why: expect.stringContaining("500") }]);
 });
 
+test("no update is offered for a machine while its BMC is silent", async () => {
+  const { box, rig } = await startFirmwareSite({ bios }, { names: [machine, "w-02"], watch: true });
+  await rig.clock.sleep(63 * minutes);
+  box.bmc.silent = true;
+  await rig.clock.sleep(15 * minutes);
+  expect(await entriesOf(rig)).toMatchObject([{ commands: ["lightsout firmware w-02"] }]);
+  box.bmc.silent = false;
+  await rig.clock.sleep(15 * minutes);
+  expect(await entriesOf(rig)).toMatchObject([{ commands: ["lightsout firmware w-01 w-02"] }]);
+});
+
 test("a drift check names the real model if the declared one is misspelt", async () => {
   const { end, rig } = await startFirmwareSite({ model: "R740", bios });
   expect(JSON.stringify(await end(await rig.say("drift-check-requested", {})))).toMatch(/w-01 was not compared: .*PowerEdge R740/);
