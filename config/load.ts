@@ -52,6 +52,8 @@ interface LoadOptions {
   readonly instead?: WrittenInventory;
   /** The content of the CSV file with the machines; default: what is in the file. */
   readonly csv?: Uint8Array;
+  /** The secrets of files that are not written yet, by their absolute paths. */
+  readonly unsaved?: ReadonlyMap<string, string>;
 }
 
 /**
@@ -151,6 +153,8 @@ function parseWith(bytes: Uint8Array, from: Source, readings: Readings): Omit<Lo
     }
     const file = referredFile(text, from);
     if (file !== undefined) secretFiles.add(file);
+    const unsaved = file === undefined ? undefined : from.unsaved?.get(file);
+    if (unsaved !== undefined) return { secret: new Secret(unsaved) };
     const secret = readReference(text, from);
     const isUnset = from.unset && secret && !("secret" in secret) && file === undefined;
     return isUnset ? { secret: new Secret(notSetHere) } : secret;

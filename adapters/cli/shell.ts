@@ -158,8 +158,9 @@ export interface InitOptions {
   readonly kind?: string;
   readonly port?: number;
   readonly user?: string;
-  /** The environment variable that holds the password. */
+  /** The environment variable or the file that holds the password. Without either, the password is saved in a new file. */
   readonly passwordEnv?: string;
+  readonly passwordFile?: string;
   readonly name?: string;
   /** The SHA-256 fingerprint that the BMC's certificate must have. */
   readonly pin?: string;
@@ -229,7 +230,11 @@ export interface InitResult {
   readonly csv?: string;
   readonly machines: readonly InitMachine[];
   readonly left: readonly SkippedDevice[];
-  /** Whether all machines of the file have the trust `observe`. */
+  /** The file existed before. */
+  readonly existed?: true;
+  /** The new files with passwords or tokens. */
+  readonly secretFiles?: readonly string[];
+  /** Whether the file gives all machines the trust `observe`. `lightsout trust` overrides that. */
   readonly observes: boolean;
   /** The environment variables that have to be set. */
   readonly variables: readonly string[];
@@ -249,6 +254,7 @@ export interface InitInstall {
   readonly missing: readonly { readonly key: string; readonly fix: string }[];
   /** The disks to choose from, while none is chosen. */
   readonly disks: readonly InitDisk[];
+  /** As the file sets it. */
   readonly trust: string;
 }
 

@@ -7,6 +7,7 @@ import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present, sh
 import { notSetHere } from "../load.ts";
 import type { MachineConfig } from "../schema/schema.ts";
 import { keysOf, machinesIn, preparesInstall, type Setup, settingsOf, withinMs } from "./device.ts";
+import { inheriting } from "./inherited.ts";
 import type { Keys } from "./insert.ts";
 import { candidatesOf, findMachine, type Reported, withoutShared } from "./match.ts";
 import type { Answer } from "./probe.ts";
@@ -181,7 +182,7 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
   const machine = findMachine(machinesIn(draft), reported, name);
   const { keys, told } = completion({ ...reading, reported }, { machine, name, written: way.written });
   const comment = `${box}${firmware === undefined ? "" : `, BMC firmware ${firmware}`}`.replace(/\s+/g, " ");
-  if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys });
+  if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys: inheriting(setup, name, keys) });
   return told;
 }
 

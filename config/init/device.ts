@@ -30,7 +30,7 @@ export function setupOf(task: Task, env: Environment, found: readonly { device: 
     pins ??= import("../doctor/store.ts").then(({ readPinned }) => config && readPinned(config, env));
     return pins;
   };
-  return { ...task, logins: createLogins(task.asked, env, named), stored };
+  return { ...task, logins: createLogins(task, env, named), stored };
 }
 
 /** Whether the command prepares one machine for its installation. */

@@ -1,6 +1,7 @@
 import { chmod, chown, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { InitResult } from "#adapters/cli/mod.ts";
 import { decodeText } from "#adapters/files/decode.ts";
 import { type FileError, isAbsent } from "#adapters/files/error.ts";
 import type { FileKind } from "#adapters/files/kinds.ts";
@@ -15,6 +16,7 @@ import type { Config } from "../schema/schema.ts";
 import { absolute, type Environment } from "../schema/secret.ts";
 import { type Entry, parseWritten, withEntry } from "./edit.ts";
 import { awaitingPool, bare, type Keys, Noted, withInserted } from "./insert.ts";
+import { createSecretFiles, type SecretFiles } from "./secret-files.ts";
 
 export type RawMap = Readonly<Record<string, Raw>>;
 
@@ -24,6 +26,11 @@ export interface Draft {
   readonly csv: string | undefined;
   /** `undefined` while a new file has no machine. Environment variables may be missing: they may only be set where Lightsout is started. */
   readonly config: Config | undefined;
+  /** Whether the file existed before. */
+  readonly existed: boolean;
+  readonly secrets: Pick<SecretFiles, "refer" | "forget">;
+  /** The files with secrets that `save` has written. */
+  readonly savedSecrets: readonly string[];
   /** Throws `ConfigError` with the lines that refer to a missing environment variable. */
   requireSecrets(): void;
   /** Throws `ConfigError`, and changes nothing, if the result would not be valid. */
@@ -39,7 +46,7 @@ export interface Draft {
   awaitingPool(): ReadonlySet<string>;
   /** Returns a function that undoes all later entries. */
   mark(): () => void;
-  /** Writes the file, if something was entered. Refuses if somebody else has changed it meanwhile. */
+  /** Writes the file and its new secrets, if something was entered. Refuses if somebody else has changed it meanwhile. */
   save(): Promise<void>;
 }
 
@@ -60,7 +67,9 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
       hint: "Omit --add to create it",
     });
   }
-  const from = { file, folder: dirname(file), env };
+  const secrets = createSecretFiles(file);
+  const savedSecrets: string[] = [];
+  const from = { file, folder: dirname(file), env, unsaved: secrets.unsaved };
   let config = before && parseConfig(before, { ...from, unset: true });
   const listed = before && parseWritten(textOf(before)).get("machines");
   const csv = typeof listed === "string" && listed !== "" ? absolute(listed, from) : undefined;
@@ -75,16 +84,20 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
     config = parse(next, true);
     contents = next;
   };
+  const written: Draft["written"] = () => {
+    const document = readDocument(file, contents.main);
+    const { inventory } = readInventory(document, contents.main, { ...from, ...(contents.table && { csv: contents.table }) });
+    return { settings: isRawMap(document.value) ? document.value : {}, machines: inventory.written.machines.filter(isRawMap) };
+  };
   return {
     csv,
+    existed: before !== undefined,
+    secrets,
+    savedSecrets,
     get config() {
       return config;
     },
-    written() {
-      const document = readDocument(file, contents.main);
-      const { inventory } = readInventory(document, contents.main, { ...from, ...(contents.table && { csv: contents.table }) });
-      return { settings: isRawMap(document.value) ? document.value : {}, machines: inventory.written.machines.filter(isRawMap) };
-    },
+    written,
     awaitingPool: () => awaitingPool(textOf(contents.main)),
     requireSecrets: () => void parse(contents, false),
     enter(entry) {
@@ -119,6 +132,8 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
           hint: "Run it again, with --add",
         });
       }
+      // The secrets come first, so that the file is valid at every moment.
+      if (changed.length > 0) savedSecrets.push(...(await secrets.save((reference) => JSON.stringify(written()).includes(reference))));
       for (const [part, target] of changed) {
         await replaceFile(target, contents[part] ?? new Uint8Array());
         saved[part] = contents[part];
@@ -126,6 +141,13 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
     },
   };
 }
+
+/** What the result of `init` says about the files of a draft. */
+export const filesOf = ({ csv, existed, savedSecrets }: Draft): Pick<InitResult, "csv" | "existed" | "secretFiles"> => ({
+  ...(csv !== undefined && { csv }),
+  ...(existed && { existed }),
+  ...(savedSecrets.length > 0 && { secretFiles: savedSecrets }),
+});
 
 /** The configuration, and the CSV file that it names. */
 interface Contents {

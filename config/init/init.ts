@@ -6,7 +6,7 @@ import { loginLike, machineNamed } from "./add/like.ts";
 import { prepareInstall } from "./add/prepare.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
 import { machinesIn, preparesInstall, type Setup, setupOf, type Task } from "./device.ts";
-import { openDraft } from "./file.ts";
+import { filesOf, openDraft } from "./file.ts";
 import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
 import type { Logins } from "./logins.ts";
 import { enterOutlets } from "./outlet.ts";
@@ -46,7 +46,7 @@ async function addForInstall(task: Task, env: Environment, osAddress: OsAddress 
   const sibling = asked.like === undefined ? undefined : machineNamed(draft, asked.like);
   const { found } = asked.addresses.length > 0 ? await findNamed(task, asked.addresses) : { found: [] };
   const setup = setupOf(task, env, found);
-  const lender = (asked.user ?? asked.passwordEnv) === undefined ? sibling : undefined;
+  const lender = (asked.user ?? asked.passwordEnv ?? asked.passwordFile) === undefined ? sibling : undefined;
   const logins: Logins = { ...setup.logins, of: async (device) => (lender && loginLike(draft, lender, device)) ?? setup.logins.of(device) };
   const entered = await enterAll({ ...setup, logins }, found);
   const [machine = { name: asked.name ?? "" }, second] = entered.machines;
@@ -65,7 +65,7 @@ async function finish(setup: Setup, entered: Entered): Promise<InitResult> {
   if (!asked.plan) await draft.save();
   return {
     file: asked.out,
-    ...present({ csv: draft.csv }),
+    ...filesOf(draft),
     ...entered,
     ...(asked.plan && { planned: true }),
     observes: machinesIn(draft).every(({ trust }) => trust === "observe"),
@@ -79,10 +79,7 @@ async function find(task: Task) {
   const incomplete = await findIncomplete(task);
   if (incomplete) return incomplete;
   if (!asked.terminal)
-    throw noTerminal(
-      "No address was specified",
-      "lightsout init --cluster, or: lightsout init 10.0.10.11 --user lightsout --password-env BMC_PASSWORD",
-    );
+    throw noTerminal("No address was specified", "lightsout init --cluster, or: lightsout init 10.0.10.11 --user lightsout");
   if (!asked.add) asked.say("If you already have a cluster, lightsout init --cluster imports its machines");
   const given = (await asked.terminal.ask("Address of a BMC or plug, or a subnet to scan (10.0.10.0/24): ")).trim();
   return /^[\d.]+\/\d+$/.test(given) ? findInSubnet(task, readSubnet(given)) : findNamed(task, [given]);

@@ -1,12 +1,14 @@
 import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
-import { bareValue } from "#adapters/files/decode.ts";
+import { at } from "#adapters/machineconfig/documents.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
 import type { Environment } from "../schema/secret.ts";
+import type { Draft } from "./file.ts";
 import { type Answer, driverOf, isBmcKind } from "./probe.ts";
 import { askFor, noTerminal } from "./questions.ts";
+import { createSecrets, ofBmcs } from "./secrets.ts";
 
 /** How to log in to a device. */
 export interface Login {
@@ -31,8 +33,6 @@ export interface Logins {
   environment(): Environment;
 }
 
-const ofBmcs = "BMC_PASSWORD";
-
 /** Under which key a kind takes its secret, and the usual names. A PDU takes a password only from a user of SNMP v3. */
 function usualOf({ kind, usualLogin }: Answer, user?: string): { key: string; variable: string; user?: string } {
   if (isBmcKind(kind)) return { key: "password", variable: ofBmcs, ...(usualLogin ?? (drivers[kind] as PowerDriver).usualLogin) };
@@ -41,11 +41,13 @@ function usualOf({ kind, usualLogin }: Answer, user?: string): { key: string; va
 }
 
 /** @param named the devices that the command names */
-export function createLogins(asked: InitOptions, env: Environment, named: readonly Answer[]): Logins {
+export function createLogins({ asked, draft }: { asked: InitOptions; draft: Draft }, env: Environment, named: readonly Answer[]): Logins {
   const { terminal } = asked;
   const chosen = new Map<string, Login>();
-  const typed = new Map<string, string>();
+  const before = draft.config && draft.written();
+  const secrets = createSecrets(asked, env, draft.secrets, before);
   const accepted = new Set<string>();
+  const acceptedSecrets = new Set<string>();
   const refusedBy = new Map<string, string>();
 
   // The password of the BMCs must not reach a plug just because both are in one command.
@@ -57,29 +59,15 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
     if ("community" in driverOf(device.kind).keys)
       return (await askFor(terminal, "SNMP v3 account, or Enter for v2c, which sends its community unencrypted", "")) || undefined;
     if (!isBmcKind(device.kind)) return undefined;
-    const { user } = usualOf(device);
+    const inherited = usualOf(device).variable === ofBmcs && at(before?.settings, "defaults", "bmc", "user");
+    // A reference or a placeholder is not the name itself.
+    const user = usualOf(device).user ?? (typeof inherited === "string" && !/[$<]/.test(inherited) ? inherited : undefined);
     return askFor(
       terminal,
       `Account on ${device.address}${device.maker === undefined ? "" : ` (${device.maker})`}`,
       user ?? "lightsout",
       user ?? noTerminal("No account was specified", "Add --user <name>"),
     );
-  };
-  const secretIn = async (variable: string, what: string): Promise<string> => {
-    if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(variable)) {
-      // The text is not repeated, because it may be the password.
-      throw new Failure("usage", "That is not the name of an environment variable", {
-        hint: `Enter a variable name such as ${ofBmcs}, not the password`,
-      });
-    }
-    const known = (Object.hasOwn(env, variable) && bareValue(env[variable] ?? "")) || typed.get(variable);
-    if (known) return known;
-    const hint = `export ${variable}=… and try again: no option takes the ${what} itself`;
-    if (!terminal) throw noTerminal(`The environment variable ${variable} is not set`, hint);
-    const secret = await terminal.askSecret(`  The ${what} (not shown, and not saved): `);
-    if (secret === "") throw new Failure("failed", `No ${what} was given`, { hint });
-    typed.set(variable, secret);
-    return secret;
   };
 
   return {
@@ -89,11 +77,11 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
       if (known) return known;
       const given = asked.kind !== undefined || usualOf(device).variable === optionsAreFor ? asked : undefined;
       const user = given?.user ?? (await askUser(device));
-      const { key, ...usual } = usualOf(device, user);
-      const variable = given?.passwordEnv ?? (await askFor(terminal, `Environment variable for its ${key}`, usual.variable));
+      const { key, variable } = usualOf(device, user);
+      const { reference, value } = await secrets.choose({ ...given, key, variable });
       const account = user !== undefined && "user" in driverOf(kind).keys ? { user } : {};
-      const real = { ...account, [key]: new Secret(await secretIn(variable, key)) };
-      const login = { written: { ...account, [key]: `\${env:${variable}}` }, real };
+      const real = { ...account, [key]: new Secret(value) };
+      const login = { written: { ...account, [key]: reference }, real };
       chosen.set(`${kind} ${maker}`, login);
       return login;
     },
@@ -110,16 +98,17 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
       try {
         const result = await use();
         accepted.add(id);
+        acceptedSecrets.add(secret.reveal());
         return result;
       } catch (error) {
         if (!(error instanceof LightsoutError && error.code === "LO_BMC_AUTH")) throw error;
         refusedBy.set(id, address);
         chosen.clear();
-        for (const [variable, value] of typed) if (value === secret.reveal() && !accepted.has(id)) typed.delete(variable);
+        if (!acceptedSecrets.has(secret.reveal())) secrets.forget(secret.reveal());
         throw new LightsoutError(error.code, error.message, { cause: error, hint: "Check the account and its password, and try again" });
       }
     },
-    typed: () => [...typed.keys()],
-    environment: () => ({ ...env, ...Object.fromEntries(typed) }),
+    typed: () => [...secrets.typed.keys()],
+    environment: () => ({ ...env, ...Object.fromEntries(secrets.typed) }),
   };
 }

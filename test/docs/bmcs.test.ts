@@ -1,10 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
-import { parseConfig } from "#config/load.ts";
+import { init } from "#config/init/init.ts";
+import { loadConfig } from "#config/load.ts";
 import { compose } from "#config/wire/compose.ts";
 import { eventually } from "#test/eventually.ts";
 import { createRack } from "#test/lab/rack.ts";
@@ -12,15 +13,21 @@ import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { shellBlocks } from "./pages.ts";
 import { words } from "./transcript.ts";
 
-/** A Lightsout with one server, whose password is in a file. */
-async function start() {
+/** A Lightsout with one server, as `init` sets it up. With the script `before`, the site starts with an environment variable. */
+async function start(before?: string) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-bmcs-"));
   const rack = await createRack({ scale: 20, machines: [{ name: "m1", bmc: "dell", model: "PowerEdge R740", bootMs: 60_000 }] });
-  writeFileSync(join(folder, "bmc-password"), rack.env.LAB_BMC_PASSWORD ?? "", { mode: 0o600 });
-  const yaml = rack.yaml({ store: "{ embedded: { path: lab.db } }", listen: "127.0.0.1:0" });
-  const config = parseConfig(yaml.replaceAll("env:LAB_BMC_PASSWORD", "file:bmc-password"), { file: "lightsout.yaml", folder, env: {} });
+  const file = join(folder, "lightsout.yaml");
+  const bmc = { addresses: ["127.0.0.1"], kind: "redfish", port: rack.bmcs.get("m1")?.port, user: "lightsout", name: "m1" };
+  const env = { BMC_PASSWORD: rack.env.LAB_BMC_PASSWORD };
+  const shell = (script: string, more = {}) =>
+    execFileSync("sh", ["-ec", script], { cwd: folder, env: { ...process.env, ...env, ...more } });
+  await init({ ...bmc, ...(before && { passwordEnv: "BMC_PASSWORD" }), out: file, add: false, legacy: false, say: () => undefined }, env);
+  if (before) shell(before);
+  writeFileSync(file, `${readFileSync(file, "utf8").replace("trust: observe", "trust: ask")}\nhttp: { listen: "127.0.0.1:0" }\n`);
+  const { config } = loadConfig(file, { env: {} });
   const log = { fact: () => undefined, note: () => undefined };
-  const lightsout = await compose(config, { log, clock: rack.clock, osAddress: rack.osAddress, kubeconfigText: rack.kubeconfig });
+  const lightsout = await compose(config, { log, clock: rack.clock, osAddress: rack.osAddress });
   onTestFinished(async () => {
     await lightsout.close();
     await rack.close();
@@ -35,7 +42,7 @@ async function start() {
     expect(await cli.run(words(command.trim().replace("<machine>", "m1")).slice(1)), lines.join("\n")).toBe(0);
     return lines.join("\n");
   };
-  return { bmc: rack.bmcs.get("m1") as RedfishBmc, folder, run };
+  return { bmc: rack.bmcs.get("m1") as RedfishBmc, folder, run, shell };
 }
 
 test("the how-to restarts a hung BMC once", async () => {
@@ -48,12 +55,20 @@ test("the how-to restarts a hung BMC once", async () => {
   expect([await run(restart), restarts()]).toEqual([expect.stringContaining("responds again"), 1]);
 });
 
-test("the how-to ends a rejected login without a reload", async () => {
-  const { bmc, folder, run } = await start();
-  const [write = "", check] = shellBlocks("docs/how-to/rotate-a-bmc-password.md", "Rotate it");
+const rotation = "docs/how-to/rotate-a-bmc-password.md";
+const switchToFile = shellBlocks(rotation, "Switch from an environment variable").join("").replace("lightsout reload", "");
+
+test.for([
+  ["the file of init", undefined],
+  ["a switch from the environment", switchToFile],
+])("the how-to ends a rejected login without a reload, after %s", async ([, before]) => {
+  const { bmc, folder, run, shell } = await start(before);
+  const [write = "", check] = shellBlocks(rotation, "Rotate it");
+  expect(await run(check)).toMatch(/\bon\b/);
   bmc.changePassword("n3w $ecret");
-  await eventually(async () => expect(await run(check)).toContain("login rejected"));
-  execFileSync("sh", ["-ec", write], { cwd: folder, env: { ...process.env, NEW_PASSWORD: "n3w $ecret" } });
+  expect(await run(check)).toContain("login rejected");
+  shell(`chmod 0640 bmc-password\n${write}`, { NEW_PASSWORD: "n3w $ecret" });
+  expect(statSync(join(folder, "bmc-password")).mode & 0o777).toBe(0o640);
   utimesSync(join(folder, "bmc-password"), 1, 1);
   await eventually(async () => expect(await run(check)).not.toContain("login rejected"));
   expect(bmc.sessions()).toBe(1);

@@ -31,7 +31,11 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--yes", "start the scan without a prompt; each device must still be accepted")
     .option("--accept <address...>", "add these devices without a prompt if they are found; use all for every device")
     .option("--user <name>", "the account on the device")
-    .option("--password-env <variable>", "the environment variable with its password or token; the file refers to it")
+    .option(
+      "--password-file <file>",
+      "an existing file with its password or token; default: ask or read BMC_PASSWORD, and save it in a file",
+    )
+    .option("--password-env <variable>", "refer to this environment variable instead of a password file")
     .option("--name <machine>", "the machine's name; if it is already in the file, its missing values are added")
     .option("--pin <sha256>", "the expected certificate fingerprint; if omitted, you are asked to confirm it")
     .option("--kind <kind>", "the bmc.kind or mains.kind; required for a PDU, or to choose among a device's protocols")
@@ -98,6 +102,8 @@ function checkFlags(addresses: readonly string[], flags: Flags): void {
       hint: "Use --feeds for a machine that is already in the file",
     });
   }
+  if (flags.passwordEnv !== undefined && flags.passwordFile !== undefined)
+    throw new Failure("usage", "--password-env and --password-file cannot be used together", { hint: "Remove one of them" });
   if (flags.plan && flags.cluster) throw new Failure("usage", "--plan cannot be used with --cluster", { hint: "Remove --plan" });
   const forInstall = (["like", "address", "disk"] as const).find((key) => flags[key] !== undefined);
   const isForOne = addresses.length === 1 || (addresses.length === 0 && flags.name !== undefined);
@@ -176,10 +182,16 @@ function installLines(made: InitResult, { disks, files, machine, missing, set, t
     ...(keys.length === 0 && isUnchanged(made) ? [`${made.csv ?? made.file} is unchanged`] : writtenLines(made)),
     ...(missing.length > 0 ? [`To be installed, ${machine} still needs:`, ...missing.map(({ fix, key }) => `  ${key}: ${fix}`)] : []),
     ...(missing.some(({ key }) => key === "talos.disk") ? offer : []),
-    ...(trust === "observe" ? [`Its trust is observe. To allow the installation: lightsout trust ${machine} ask`] : []),
+    ...(trust === "observe" ? trustLines(made, machine) : []),
     ...(missing.length === 0 && !made.planned ? [`Next: ${install}`] : []),
   ];
 }
+
+/** Trust that was set with `lightsout trust` is in the store, which `init` does not read. */
+const trustLines = ({ file }: InitResult, machine: string): string[] => [
+  `${file} sets its trust to observe, but trust that you have set for its pool takes precedence. To see which applies: lightsout why ${machine}`,
+  `  If it is observe, allow the installation: lightsout trust ${machine} ask`,
+];
 
 function lastLines(made: InitResult): string[] {
   if (isUnchanged(made)) return ["Nothing was written"];
@@ -187,14 +199,15 @@ function lastLines(made: InitResult): string[] {
   return [...writtenLines(made), `  Next: lightsout doctor${made.file === "lightsout.yaml" ? "" : ` --config ${shellWord(made.file)}`}`];
 }
 
-function writtenLines({ csv, file, observes, planned, variables }: InitResult): string[] {
+function writtenLines({ csv, existed, file, observes, planned, secretFiles = [], variables }: InitResult): string[] {
   if (planned) return [`${csv ?? file} would be written. Nothing was changed`];
-  const trust = observes ? ", with trust observe: Lightsout only reports what it would do" : "";
+  const trust = observes && !existed ? ", with trust observe: Lightsout only reports what it would do" : "";
   return [
     `${paint("green", "✔")} ${csv ?? file} was written${trust}`,
     ...(csv === undefined
       ? []
       : ["  If another program generates that file, add the machine there too, or it will be missing from the next version"]),
+    ...secretFiles.map((path) => `${paint("green", "✔")} ${path} was written. It holds a secret, and .gitignore keeps it out of Git`),
     ...variables.map((name) => `  Set this where you start Lightsout: export ${name}=…`),
   ];
 }

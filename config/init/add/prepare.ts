@@ -10,7 +10,7 @@ import type { Keys } from "../insert.ts";
 import { askFor } from "../questions.ts";
 import { chooseDisk, diskKeys, diskOf, disksInMaintenance, type OsAddress } from "./disks.ts";
 import { fillAddresses, fillRest, readAddress } from "./fill.ts";
-import { keysLike, machineNamed } from "./like.ts";
+import { keysLike, machineNamed, writtenKeysOf } from "./like.ts";
 import { copyFiles, type OwnFile, requireFree, saveFiles, unfinishedFiles } from "./own-files.ts";
 
 /** Gives a machine of the draft what `--like`, `--address` and `--disk` say, saves its files, and reports what `install` still needs. */
@@ -37,6 +37,8 @@ export async function prepareInstall(
     const sibling = machineNamed(draft, asked.like);
     if (sibling.name === name)
       throw new Failure("usage", `${name} cannot be a copy of itself`, { hint: "Give the BMC address and the name of the new machine" });
+    // The pool may have been entered together with the BMC.
+    if (asked.addresses.length > 0 && writtenKeysOf(draft, name).pool === sibling.pool) set.pool = sibling.pool;
     enter(keysLike(draft, sibling, machine()));
     const copies = await copyFiles(task, env, { machine: machine(), sibling });
     enter({ talos: copies.keys });

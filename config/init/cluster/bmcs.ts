@@ -5,8 +5,8 @@ import type { MachineConfig } from "../../schema/schema.ts";
 import { type Bmc, completion, listThrough, type Reading, readThrough } from "../bmc.ts";
 import { keysOf, machinesIn, type Setup, settingsOf } from "../device.ts";
 import type { Entry } from "../edit.ts";
-import type { RawMap } from "../file.ts";
 import type { Found } from "../find.ts";
+import { withoutInherited } from "../inherited.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
 import type { Login } from "../logins.ts";
 import { findMachine } from "../match.ts";
@@ -15,7 +15,6 @@ import { agrees, described } from "../questions.ts";
 import { createLookup, createUnshared, type Held } from "../signs.ts";
 import { requireTrust } from "../trust.ts";
 import { createProgress } from "./progress.ts";
-import { mapAt } from "./traits.ts";
 
 /** What a BMC has said of one machine, and its keys for the file. */
 interface Read {
@@ -157,8 +156,7 @@ function write({ asked, draft }: Setup, matched: readonly Matched[]): InitMachin
   const bmcFor = ({ bmc, mains, name, pool }: MachineConfig, wanted: Keys | undefined): unknown => {
     // Only YAML can mark a line that may be replaced. In a CSV file a machine without a BMC has empty cells.
     if (!wanted) return bmc || mains || hasKey.has(name) || draft.csv ? undefined : none;
-    const inherited = { ...mapAt(settings, "defaults", "bmc"), ...mapAt(settings, "pools", pool, "bmc") };
-    return hasKey.has(name) && draft.csv ? undefined : without(wanted, inherited);
+    return hasKey.has(name) && draft.csv ? undefined : withoutInherited(wanted, settings, pool);
   };
   const entries = before.flatMap((machine): Entry[] => {
     const own = found.get(machine.name);
@@ -182,6 +180,3 @@ function usualOf(bmcs: readonly Keys[]): Keys {
   });
   return Object.fromEntries(usual);
 }
-
-const without = (keys: Keys, inherited: RawMap): Keys =>
-  Object.fromEntries(Object.entries(keys).filter(([key, value]) => key === "address" || value !== inherited[key]));

@@ -8,7 +8,7 @@ import { doctor } from "../../doctor/doctor.ts";
 import { writableByOthers } from "../../schema/file-access.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { machinesIn, setupOf, type Task } from "../device.ts";
-import { openDraft } from "../file.ts";
+import { filesOf, openDraft } from "../file.ts";
 import { findInSubnet, findNamed, requireAskable } from "../find.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
 import { readSubnet } from "../scan.ts";
@@ -71,7 +71,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   const next = nextCommand(asked, checks, !bmcs && unswitched.length === machines.length);
   return {
     file: out,
-    ...present({ csv: draft.csv }),
+    ...filesOf(draft),
     machines: together(entered.machines, bmcs?.machines ?? [], new Set(based)),
     left: [...entered.left, ...(search?.silent ?? []), ...(bmcs?.left ?? [])],
     observes: machines.every(({ trust }) => trust === "observe"),

@@ -116,3 +116,12 @@ test.each([
   expect(err).toContain(said);
   expect([exit, asked.length]).toEqual([2, 0]);
 });
+
+test("init names the password file, and does not promise observe for a site that may have other trust", async () => {
+  const install = { machine: "gpu-01", set: {}, files: [], missing: [], disks: [], trust: "observe" };
+  const init = async () => ({ ...made, existed: true as const, secretFiles: ["/site/bmc-password"], install });
+  const { out } = await (await createRig({ hooks: { init } })).run("init", "--add", "10.0.0.11", "--like", "gpu-00");
+  expect(out).toContain("/site/bmc-password was written");
+  expect(out).toContain("trust that you have set for its pool takes precedence. To see which applies: lightsout why gpu-01");
+  expect(out).not.toContain("only reports");
+});

@@ -58,7 +58,7 @@ describe("every kind of box", () => {
     await expect(run(file, port, { ...flags, vm: ["9000"] }).made).rejects.toThrow('has no VM "9000"');
     const [vm] = (await run(file, port, { ...flags, vm: ["talos-b"] }).made).machines;
     expect(vm?.notes).toEqual([expect.stringMatching(/issued by .*PVE Cluster Manager CA.*pve-root-ca.pem/)]);
-    const answers = ["", "BMC_PASSWORD", "100, 101", ""];
+    const answers = ["", login.password, "100, 101", ""];
     const { made, said } = run(file, port, { kind: "proxmox", add: true, answers });
     expect((await made).machines).toMatchObject([{ name: "talos-a" }, { name: "talos-b", completed: [] }]);
     expect(said).toContain("  101 talos-b, running; it is in the file as talos-b");
@@ -105,7 +105,7 @@ describe("every kind of box", () => {
     await run(file, shelly.port, { ...plug, name: "pi" }).made;
     expect((await run(file, shelly.port, plug).made).machines).toMatchObject([{ name: "pi", completed: [] }]);
     await expect(run(file, shelly.port, { ...plug, feeds: "r740" }).made).rejects.toThrow("The same");
-    const answers = ["1", "", "BMC_PASSWORD", "r740", "2", "r74", "no", "r740", ""];
+    const answers = ["1", "", login.password, "r740", "2", "r74", "no", "r740", ""];
     await run(file, pdu.port, { add: true, kind: "apc", answers }).made;
     expect(machinesOf(file)).toMatchObject([
       { name: "r740", mains: [1, 2].map((outlet) => ({ kind: "apc", outlet, id: pdu.id })) },
@@ -184,11 +184,11 @@ describe("a scan", () => {
     await expect(start({}).made).rejects.toMatchObject({ hint: expect.stringContaining("--yes") });
     await expect(start({ answers: [""] }).made).rejects.toThrow("Nothing was scanned");
     expect(plug.web?.requests).toEqual([]);
-    const first = ["y", login.user, "", login.password, "elite-01"];
-    const answers = ["y", ...first, "", "y", "Elite 3", "elite-03", "y", "", "of-the-plug", "elite-03"];
+    const first = ["y", login.user, login.password, "elite-01"];
+    const answers = ["y", ...first, "", "y", "Elite 3", "elite-03", "y", "of-the-plug", "elite-03"];
     expect(await start({ answers }).made).toMatchObject({
       left: [{ kind: "amt", todo: "lightsout init 127.17.1.3 --add" }],
-      variables: ["AMT_PASSWORD", "SHELLY_PASSWORD"],
+      secretFiles: [expect.stringMatching(/amt-password$/), expect.stringMatching(/shelly-password$/)],
     });
     expect(machinesOf(file)).toMatchObject([
       { name: "elite-01", bmc: { kind: "amt", tls: { verify: "pin" } } },
@@ -236,15 +236,15 @@ describe("a scan", () => {
     const { port } = await forTest(startOutlets("raritan", [undefined], { password: login.password }));
     const [file, flags] = [newFile(), { addresses: [], scan: "127.0.0.1/32", yes: true }];
     expect((await run(file, port, flags).made).left).toMatchObject([{ kind: "raritan" }]);
-    await run(file, port, { ...flags, answers: ["y", "1", "lightsout", "", login.password, "pi", "y", ""] }).made;
-    expect(readFileSync(file, "utf8")).toMatch(/user: lightsout\s+password: \$\{env:RARITAN_PASSWORD\}/);
+    await run(file, port, { ...flags, answers: ["y", "1", "lightsout", login.password, "pi", "y", ""] }).made;
+    expect(readFileSync(file, "utf8")).toMatch(/user: lightsout\s+password: \$\{file:raritan-password\}/);
   });
 
   test("keeps the servers' password from a PiKVM", async () => {
     const { port } = await forTest(createPikvm({ ...login, host: hostOf("a") }));
     const flags = { addresses: [], scan: "127.0.0.1/32", yes: true, passwordEnv: "BMC_PASSWORD" };
-    const { variables } = await run(newFile(), port, { ...flags, answers: ["y", login.user, "", login.password, "kvm"] }).made;
-    expect(variables).toEqual(["PIKVM_PASSWORD"]);
+    const { secretFiles } = await run(newFile(), port, { ...flags, answers: ["y", login.user, login.password, "kvm"] }).made;
+    expect(secretFiles).toEqual([expect.stringMatching(/pikvm-password$/)]);
   });
 });
 

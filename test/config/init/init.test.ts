@@ -91,11 +91,11 @@ test("a placeholder uuid is not written; the serial is", async () => {
 test("at a terminal it asks for missing values, shows the fingerprint, and says which variable to set", async () => {
   const { bmc, fingerprint } = await redfish();
   const file = newFile();
-  const answers = ["127.0.0.1", "yes", "", "GPU_PASSWORD", login.password, "gpu-07"];
-  const { made, questions, said } = run(file, bmc.port, { addresses: [], answers, env: {} });
+  const answers = ["127.0.0.1", "yes", "", login.password, "gpu-07"];
+  const { made, questions, said } = run(file, bmc.port, { addresses: [], answers, env: {}, passwordEnv: "GPU_PASSWORD" });
   expect(await made).toMatchObject({ machines: [{ name: "gpu-07" }], variables: ["GPU_PASSWORD"] });
   expect(said.join("\n")).toContain(`its certificate: sha256 ${fingerprint}`);
-  expect(questions.map((question) => question.split(/[ :]/)[0])).toEqual(["Address", "Is", "Account", "Environment", "The", "Name"]);
+  expect(questions.map((question) => question.split(/[ :]/)[0])).toEqual(["Address", "Is", "Account", "The", "Name"]);
   expect(questions[2]).toContain("Account on 127.0.0.1");
   expect(loadConfig(file, { env: { GPU_PASSWORD: login.password } }).config.machines[0]?.name).toBe("gpu-07");
   expect(readFileSync(file, "utf8")).not.toContain(login.password);

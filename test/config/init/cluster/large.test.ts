@@ -74,12 +74,17 @@ async function matched({ env, file }: Awaited<ReturnType<typeof site>>) {
       real.insert(...given);
     },
   };
-  const asked = { user: "lightsout", say: () => undefined } as unknown as InitOptions;
+  const asked = { out: "large/lightsout.yaml", user: "lightsout", say: () => undefined } as unknown as InitOptions;
   const devices = (real.config?.machines ?? []).map(
     ({ name }) => ({ kind: "ipmi", address: `bmc-${name}`, port: 623, version: "" }) as const,
   );
   const attempt = async (address: string) => ({ notes: [], seen: { uuid: uuidOf(numberIn(address)), macs: [] } });
-  const setup = { asked, draft, clock: systemClock, logins: { ...createLogins(asked, env, devices), attempt } } as unknown as Setup;
+  const setup = {
+    asked,
+    draft,
+    clock: systemClock,
+    logins: { ...createLogins({ asked, draft }, env, devices), attempt },
+  } as unknown as Setup;
   const found = devices.map((device) => ({ device, isAccepted: true }));
   await enterBmcs(setup, found, []);
   return { work, machines: real.config?.machines ?? [] };
