@@ -30,6 +30,9 @@ export const signOn = section({
     })
     .describe("The groups of each role. The highest role wins; without one there is no access."),
   groupsClaim: text("the name of a claim").prefault("groups").describe("The claim with the groups, in the ID token or in UserInfo."),
-  scopes: z.array(text("a scope")).optional().describe("Scopes besides openid; default profile, and groups if the provider lists it."),
+  scopes: z
+    .array(text("a scope"))
+    .optional()
+    .describe("Scopes besides openid; default profile, and groups if the provider lists and accepts it."),
   ca,
 });

@@ -70,6 +70,23 @@ test("the scope groups is requested only from a provider that lists it", async (
   expect(await scopeWith({ scopes: ["roles"] })).toBe("openid roles");
 });
 
+test("a login whose guessed scope groups is rejected is repeated once without it", async () => {
+  const rejected = (started, change = {}, state = new URL(started.body.url).searchParams.get("state")) =>
+    createRig({ tokens, url, pages: signOnRoutes(configWith(change).http, systemClock), lawless: true }).send(
+      "POST",
+      "/sign-on/finish",
+      { query: String(new URLSearchParams({ error: "invalid_scope", iss: provider.issuer, state })) },
+      { cookie: started.headers.get("set-cookie").split(";")[0] },
+    );
+  const second = await rejected(await start());
+  expect(new URL(second.body.url).searchParams.get("scope")).toBe("openid profile");
+  const failure = { status: 502, body: { hint: expect.stringContaining("http.signOn.scopes") } };
+  expect(await rejected(second)).toMatchObject(failure);
+  const written = { scopes: ["groups"] };
+  expect(await rejected(await start(written), written)).toMatchObject(failure);
+  expect((await rejected(await start(), {}, "forged")).status).toBe(502);
+});
+
 async function startSite() {
   // Each check uses a real socket, so the fake time must wait for it.
   const controller = (one) => (one.name === "sign-on" ? { ...one, reconcile: (round) => site.inRealTime(one.reconcile(round)) } : one);

@@ -14,6 +14,8 @@ interface Faults {
   keepsSignature?: boolean;
   userInfo?: object;
   discovery?: object;
+  /** Like Keycloak, rejects a scope that discovery lists. */
+  rejectedScope?: string;
 }
 
 /** Starts oidc-provider over TLS at `localhost`, which is another site than 127.0.0.1. Its login page has a link for each account. */
@@ -59,6 +61,9 @@ export async function startProvider(redirectUri: string, accounts: Record<string
   provider.use(async (context, next) => {
     if (state.faults.down) return Object.assign(context, { status: 503 });
     if (context.path.startsWith("/interaction/")) return logIn(context);
+    const { scope, state: sent } = context.query;
+    if (context.path === "/auth" && scope?.split(" ").includes(state.faults.rejectedScope))
+      return context.redirect(`${redirectUri}?${new URLSearchParams({ error: "invalid_scope", state: sent, iss: issuer })}`);
     await next();
     if (context.body?.id_token) context.body.id_token = altered(context.body.id_token);
     if (context.path === "/me") Object.assign(context.body, state.faults.userInfo);

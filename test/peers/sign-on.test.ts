@@ -94,6 +94,12 @@ describe.skipIf(!findChromium())("single sign-on in Chromium, against oidc-provi
     expect(await whoIs(await loggedIn("id-guest"))).toMatchObject({ role: "viewer" });
   });
 
+  test("a provider that lists the scope groups but rejects it logs a person in with one click", async () => {
+    provider.faults = { rejectedScope: "groups", idToken: { groups: ["on-call"] } };
+    const page = await loggedIn("id-kim", `${url}/#/machines/a`);
+    expect([page.url(), await whoIs(page)]).toEqual([`${url}/#/machines/a`, { name: "kim", role: "operator" }]);
+  });
+
   test("without a matching group there is no access, and the page shows the groups as text", async () => {
     const page = await open();
     await signOn(page, "id-guest");

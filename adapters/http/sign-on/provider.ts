@@ -9,16 +9,21 @@ import type { Identity } from "./identity.ts";
 import type { SignOnSettings } from "./settings.ts";
 
 /** One login in progress. Only the browser keeps the secret, so any Lightsout instance can finish the login. */
-interface Attempt {
+export interface Attempt {
   readonly secret: string;
   readonly redirectUri: string;
+  /** The provider has rejected the scope `groups` in an earlier attempt. */
+  readonly withoutGroups?: boolean;
 }
 
 /** An OpenID Connect provider that has answered discovery. Its methods throw `ProblemError`. */
 export interface Provider {
   authorizationUrl(attempt: Attempt): Promise<string>;
-  /** Verifies the query with which the browser has returned, and redeems its code. No token is kept. */
-  identify(attempt: Attempt, query: string): Promise<Identity>;
+  /**
+   * Verifies the query with which the browser has returned, and redeems its code. No token is kept. Returns `undefined` if the login must
+   * be repeated `withoutGroups`.
+   */
+  identify(attempt: Attempt, query: string): Promise<Identity | undefined>;
   /** Throws if the provider rejects the client's id or secret. */
   checkClient(redirectUri: string): Promise<void>;
 }
@@ -47,7 +52,10 @@ export async function discover(settings: SignOnSettings, signal?: AbortSignal): 
   if (!algorithms.every((name) => name.startsWith("HS"))) oidc.enableNonRepudiationChecks(client);
   return {
     authorizationUrl: (attempt) => authorizationUrl(client, settings, attempt).catch(fail),
-    identify: (attempt, query) => identify(client, settings, attempt, query).catch(fail),
+    identify: (attempt, query) =>
+      identify(client, settings, attempt, query).catch((error: unknown) =>
+        isScopeRejected(error) && guessesGroups(client, settings, attempt) ? undefined : fail(error),
+      ),
     async checkClient(redirectUri) {
       // A provider authenticates the client before it rejects the code.
       const grant = { code: "lightsout-doctor", redirect_uri: redirectUri, code_verifier: oidc.randomPKCECodeVerifier() };
@@ -69,12 +77,15 @@ function createFetch({ ca }: SignOnSettings, stop: AbortSignal | undefined): oid
   };
 }
 
-async function authorizationUrl(client: oidc.Configuration, { scopes }: SignOnSettings, attempt: Attempt): Promise<string> {
-  // Keycloak rejects a scope that it does not know.
-  const usual = textsOf(client.serverMetadata().scopes_supported).includes("groups") ? ["profile", "groups"] : ["profile"];
+/** Discovery lists the scopes of all clients. Keycloak rejects those that this client lacks, so `groups` is only a guess. */
+const guessesGroups = (client: oidc.Configuration, { scopes }: SignOnSettings, { withoutGroups }: Attempt): boolean =>
+  !scopes && !withoutGroups && textsOf(client.serverMetadata().scopes_supported).includes("groups");
+
+async function authorizationUrl(client: oidc.Configuration, settings: SignOnSettings, attempt: Attempt): Promise<string> {
+  const usual = guessesGroups(client, settings, attempt) ? ["profile", "groups"] : ["profile"];
   return oidc.buildAuthorizationUrl(client, {
     redirect_uri: attempt.redirectUri,
-    scope: [...new Set(["openid", ...(scopes ?? usual)])].join(" "),
+    scope: [...new Set(["openid", ...(settings.scopes ?? usual)])].join(" "),
     state: derive(attempt, "state"),
     nonce: derive(attempt, "nonce"),
     code_challenge: await oidc.calculatePKCECodeChallenge(derive(attempt, "verifier")),
@@ -108,6 +119,8 @@ const isClientRejected = (error: unknown): boolean =>
     ? ["invalid_client", "unauthorized_client"].includes(error.error)
     : error instanceof oidc.WWWAuthenticateChallengeError && error.cause.some(({ scheme }) => scheme === "basic");
 
+const isScopeRejected = (error: unknown): boolean => error instanceof oidc.AuthorizationResponseError && error.error === "invalid_scope";
+
 function explainFailure(error: unknown, { clientId, clientSecret, issuer }: SignOnSettings): ProblemError {
   const problem = (reason: string, hint: string): ProblemError => {
     const shown = cut(harmless(reason.replaceAll(clientSecret.reveal(), "(hidden)")), 300);
@@ -115,8 +128,12 @@ function explainFailure(error: unknown, { clientId, clientSecret, issuer }: Sign
   };
   if (isClientRejected(error))
     return problem(`the provider rejects the client ${clientId}`, "Check clientId, clientSecret and clientAuth in http.signOn");
-  if (error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError)
-    return problem(textsOf([error.error, error.error_description]).join(": "), "Try again, or check the provider's log");
+  if (error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError) {
+    const hint = isScopeRejected(error)
+      ? `Allow these scopes for the client ${clientId} at the provider, or list only allowed ones in http.signOn.scopes`
+      : "Try again, or check the provider's log";
+    return problem(textsOf([error.error, error.error_description]).join(": "), hint);
+  }
   const cause = error instanceof Error ? error.cause : undefined;
   if (isObject(cause) && cause.attribute === "issuer" && isObject(cause.body))
     return problem(`the provider's issuer is ${String(cause.body.issuer)}`, "Set http.signOn.issuer to exactly that value");

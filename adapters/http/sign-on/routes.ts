@@ -7,12 +7,14 @@ import { json, type PageRoute, type RouteRequest } from "../route.ts";
 import { clientOf, respondWithSession } from "../routes/session.ts";
 import { lifetimeMs } from "../sessions.ts";
 import type { Identity } from "./identity.ts";
-import type { Provider } from "./provider.ts";
+import type { Attempt, Provider } from "./provider.ts";
 import { callbackPath, redirectUriOf, type SignOnSettings } from "./settings.ts";
 
 const attemptMs = 10 * 60_000;
 /** Anybody may start a login, so discovery is shared for this long. A longer time would send people to a provider that is down. */
 const discoveryMs = 5000;
+/** Ends the secret of a login that is repeated without the scope `groups`, so that it is repeated only once. */
+const secondAttempt = ".2";
 
 const returned = z.strictObject({ query: z.string().max(16_384) });
 
@@ -32,9 +34,11 @@ export function signOnRoutes({ signOn, url }: SignOnOptions, clock: Clock): read
   const redirectUri = redirectUriOf(url);
   const provider = shareDiscovery(signOn, clock);
 
-  async function start(request: RouteRequest): Promise<Response> {
-    const secret = randomBytes(32).toString("base64url");
-    const target = await (await provider()).authorizationUrl({ secret, redirectUri });
+  const attemptOf = (secret: string): Attempt => ({ secret, redirectUri, withoutGroups: secret.endsWith(secondAttempt) });
+
+  async function start(request: RouteRequest, suffix = ""): Promise<Response> {
+    const secret = randomBytes(32).toString("base64url") + suffix;
+    const target = await (await provider()).authorizationUrl(attemptOf(secret));
     const cookie = cookieOf(request, request.operator.site, "sign-on");
     return Response.json({ url: target }, { headers: { "set-cookie": cookie.header(secret, attemptMs) } });
   }
@@ -49,7 +53,8 @@ export function signOnRoutes({ signOn, url }: SignOnOptions, clock: Clock): read
       throw new ProblemError(400, "LO_SIGN_ON", "This login took over ten minutes, or was started in another browser", {
         hint: "Try again",
       });
-    const identity = await (await provider()).identify({ secret: cookie.secret, redirectUri }, returned.parse(request.body).query);
+    const identity = await (await provider()).identify(attemptOf(cookie.secret), returned.parse(request.body).query);
+    if (!identity) return start(request, secondAttempt);
     const session = (await request.access.sessions.signOn(identity, clientOf(request))) ?? refuse(request, identity);
     const reply = await respondWithSession(request, session, `single sign-on, subject ${harmless(identity.subject)}`, lifetimeMs.signOn);
     reply.headers.append("set-cookie", cookie.header());
@@ -58,7 +63,7 @@ export function signOnRoutes({ signOn, url }: SignOnOptions, clock: Clock): read
 
   return [
     offer,
-    { method: "POST", path: "/sign-on/start", needs: "nobody", handle: start },
+    { method: "POST", path: "/sign-on/start", needs: "nobody", handle: (request) => start(request) },
     { method: "GET", path: callbackPath, needs: "nobody", anyQuery: true, handle: callback },
     { method: "POST", path: "/sign-on/finish", needs: "nobody", body: returned, handle: finish },
   ];

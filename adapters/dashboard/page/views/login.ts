@@ -12,7 +12,14 @@ const codeIn = (text: string) => /#login=([\w-]+)/.exec(text)?.[1];
 
 async function logIn(proof: { code: string } | { token: string } | { query: string }): Promise<void> {
   try {
-    me.value = await call(["POST", "query" in proof ? "sign-on/finish" : "v1/session", proof]);
+    const answer = await call<NonNullable<typeof me.value> | { url: string }>([
+      "POST",
+      "query" in proof ? "sign-on/finish" : "v1/session",
+      proof,
+    ]);
+    // The provider has rejected a scope, so the login is repeated without it.
+    if ("url" in answer) return location.assign(answer.url);
+    me.value = answer;
     failure.value = undefined;
     localStorage.removeItem(wantedKey);
   } catch (error) {
