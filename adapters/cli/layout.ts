@@ -90,6 +90,11 @@ type Row = readonly (string | undefined)[];
 
 /** The least room in which a column of prose is wrapped. A wider column counts as prose. */
 const prose = 28;
+/** A longer cell does not widen its column, so one long key or reason changes only its own row. */
+const longestCell = 120;
+
+const columnWidth = (head: string, cells: readonly string[], isLast: boolean): number =>
+  cells.reduce((most, { length }) => Math.max(most, length <= longestCell ? length : isLast ? longestCell : 0), head.length);
 
 /**
  * A table with a heading for each column. Empty columns are left out. If it is too wide, the columns in `spare` are dropped, in that order;
@@ -106,7 +111,7 @@ export const table = (
     const all = heads
       .map((head, index) => {
         const cells = rows.map((row) => plainly(row[index] ?? "", page));
-        return { head, cells, width: cells.reduce((most, cell) => Math.max(most, cell.length), head.length) };
+        return { head, cells, width: columnWidth(head, cells, index === heads.length - 1) };
       })
       .filter(({ cells }) => cells.some((cell) => cell !== ""));
     let kept = all;
@@ -128,13 +133,15 @@ export const table = (
         line(({ head }) => head),
       ),
       ...rows.flatMap((_, row) => {
-        const more = beneath.flatMap(({ cells, head }) => (cells[row] ? `${head.toLowerCase()}: ${cells[row]}` : []));
+        // A pipe gets every cell whole and in its place.
+        const overlong = Number.isFinite(room) ? kept.slice(0, -1).filter(({ cells, width }) => (cells[row] ?? "").length > width) : [];
+        const more = [...beneath, ...overlong].flatMap(({ cells, head }) => (cells[row] ? `${head.toLowerCase()}: ${cells[row]}` : []));
+        const cellOf = (column: (typeof all)[number]): string => {
+          const cell = column.cells[row] ?? "";
+          return overlong.includes(column) ? `${cell.slice(0, column.width - 1).toWellFormed()}…` : cell;
+        };
         return [
-          ...wrapped(
-            line(({ cells }) => cells[row] ?? ""),
-            page.columns,
-            hang,
-          ),
+          ...wrapped(line(cellOf), page.columns, hang),
           ...(more.length === 0 ? [] : wrapped(`${margin}  ${more.join("; ")}`, page.columns, indent + 4)),
         ];
       }),

@@ -193,3 +193,14 @@ test("any recorded value is shown in words", () => {
     "  profile of all: the same long profile",
   ]);
 });
+
+test.for([80, 200, Number.POSITIVE_INFINITY])("a long key or reason changes no other row of a table on %d columns", (columns) => {
+  const long = "k".repeat(100_000);
+  const short = ["gpu-01", "fans", "ok", "done"];
+  const print = (rows: string[][]) => layOut(table(["KEY", "REASON", "STATE", "NOTE"], rows), { columns, now: undefined });
+  const lines = print([short, [long, long, "off", "done"]]);
+  expect(lines.slice(0, 2)).toEqual(print([short]));
+  if (Number.isFinite(columns)) expect(lines[2]).toBe("kkkkk…  kkkkk…  off    done");
+  else expect(lines[2]).toBe(`${long}  ${long}  off    done`);
+  if (Number.isFinite(columns)) expect(lines.join("").length).toBeLessThan(30 * columns);
+});
