@@ -23,9 +23,9 @@ export const fileKinds = {
   secret: { limit: 64 * KiB, fix: "Specify a file with the secret as its only content", form: "secret" },
   login: { limit: 4 * MiB, fix: "Specify a file with only the context that Lightsout needs" },
   certificate: { limit: 4 * MiB, fix: "Specify a file with only the certificates or the key, as text (PEM)" },
-  // One with inline manifests has some hundred KiB.
+  // Inline manifests with custom resource definitions, such as those of Argo CD, have up to 2 MiB.
   machineConfig: {
-    limit: MiB,
+    limit: 4 * MiB,
     fix: "Check that the path points to the right file. Large manifests belong in cni.manifests or extraManifests",
   },
   imported: { limit: MiB, fix: "Check that the path points to the right file" },

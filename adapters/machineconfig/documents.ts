@@ -37,7 +37,7 @@ export const parseDocuments = (text: string, name = "the machine configuration")
 
 /** The values of a YAML text's documents, without the empty ones. No scalar loses its spelling. Throws `LO_MACHINE_CONFIG`. */
 export function parseYaml(text: string, name: string): unknown[] {
-  if (text.length > longest) throw wrong(name, `it has ${text.length} characters; the limit is ${longest}`);
+  if (text.length > longest) throw wrong(name, `it has ${text.length} characters; the limit is ${longest}`, fileKinds.machineConfig.fix);
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, {
     schema: "failsafe",

@@ -1,8 +1,11 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { bareValue } from "#adapters/files/decode.ts";
+import { orFileError } from "#adapters/files/error.ts";
+import { readTextSync } from "#adapters/files/read.ts";
 import { inspectFile } from "#adapters/machineconfig/offline.ts";
 import { shellWord } from "#events";
 import type { LoadedConfig } from "../load.ts";
-import { readableByAll } from "../schema/file-access.ts";
+import { isPipe, readableByAll } from "../schema/file-access.ts";
 import { type NamedFile, namedFiles } from "../schema/paths.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
 
@@ -15,12 +18,21 @@ type Named = Pick<NamedFile, "path" | "what" | "secret" | "needed">;
 export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" | "secretFiles">): readonly Finding[] {
   const secrets = [...secretFiles].map((path): Named => ({ path, what: "a secret", secret: true, needed: "use" }));
   const all = [...secrets, ...namedFiles(config).filter(({ kind, path }) => kind === "file" && !secretFiles.has(path))];
-  const troubles = [...all.flatMap((named) => judge(named) ?? []), ...foreignFiles(config)];
+  const troubles = [...all.flatMap((named) => judge(named) ?? []), ...[...secretFiles].flatMap(strayBlanks), ...foreignFiles(config)];
   if (troubles.length > 0) return troubles;
   const there = all.filter(({ path }) => existsSync(path));
   if (there.length === 0) return [ok("files", "no other files are needed to start")];
   const secret = there.filter((named) => named.secret).length;
   return [ok("files", `${there.length} of the referenced files can be read; ${secret} of them are secret, and protected from other users`)];
+}
+
+/** White space around a secret is part of it, but rarely meant. Several lines are a key or a certificate, where it does no harm. */
+function strayBlanks(path: string): Finding[] {
+  const text = isPipe(path) ? undefined : orFileError(() => bareValue(readTextSync(path, "secret")));
+  if (typeof text !== "string" || text === text.trim() || text.trim().includes("\n")) return [];
+  const [side, blank] = text === text.trimEnd() ? ["starts", text.charAt(0)] : ["ends", text.slice(-1)];
+  const seen = `${path} ${side} with ${/[\r\n]/.test(blank) ? "a blank line" : "white space"}, which is used as part of the secret`;
+  return [warning("files", seen, "Remove it, unless the secret really contains it")];
 }
 
 /** Finds bases and patches that are encrypted, templates, or the input of another tool. */

@@ -56,6 +56,18 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
   });
 });
 
+it("config apply takes a patch with 1.6 MiB of inline manifests, and reads it back", async () => {
+  const { patch, run } = await startSite(["worker-01"]);
+  const contents = Array.from({ length: 21_000 }, (_, index) => `        field${index}: ${"a description ".repeat(4)}ends`).join("\n");
+  patch(`{}\ncluster:\n  inlineManifests:\n    - name: large\n      contents: |\n${contents}`);
+  const id = /lightsout approve (\w+)/.exec((await run("config apply worker-01 --skip-boot-test --wait")).out)?.[1];
+  await run(`approve ${id} --yes`);
+  expect(await run(`show ${id} --follow`)).toMatchObject({ exit: 0 });
+  // NATS could not store a journal entry with the manifest.
+  expect((await run(`show ${id} --all --json`)).out.length).toBeLessThan(100_000);
+  expect((await run("config apply worker-01 --plan")).out).toContain("worker-01 already runs the declared configuration");
+});
+
 it("config apply refuses a static address that two machines share, but not an anycast address", async () => {
   const { patch, run } = await startSite(["worker-01", "worker-02"]);
   patch("{ network: { interfaces: [{ interface: eno1, addresses: [10.0.20.11/24] }] } }");

@@ -31,7 +31,7 @@ export function importCommand(program: Command, shell: Shell): void {
       shell.action(async (file: string) => {
         const talconfig = read(file, "the talconfig.yaml that `talhelper genconfig` reads");
         const beside = (path: string) => (isAbsolute(path) ? path : join(dirname(file), path));
-        const readBeside = (path: string) => readTextSync(beside(path), "imported");
+        const readBeside = (path: string) => readTextSync(beside(path), "machineConfig");
         const talenv = talenvFiles.filter((name) => existsSync(beside(name))).map(readBeside);
         const { importTalhelper } = await import("#adapters/machineconfig/mod.ts");
         const { talhelperSection } = await import("../imported/talhelper.ts");

@@ -7,7 +7,7 @@ import { asTalosError, talosError } from "./failures.ts";
 import type { Metadata } from "./gen/common_pb.ts";
 import type { Session } from "./session.ts";
 
-/** Largest message that is read. Configurations have some hundred kilobytes, and parsing a message blocks the event loop. */
+/** Largest message that is read, unless the call sets another limit. Parsing a message blocks the event loop. */
 const readMaxBytes = 2 * 1024 * 1024;
 /** Largest message that Talos accepts. */
 const writeMaxBytes = 32 * 1024 * 1024;
@@ -17,6 +17,7 @@ export interface Call {
   readonly operation: string;
   /** For the whole call, in milliseconds. */
   readonly timeoutMs?: number;
+  readonly readMaxBytes?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -67,10 +68,10 @@ export function createClient(options: {
 }): Client {
   const { machine, session, clock } = options;
 
-  const over = (connection: ClientHttp2Session, before?: () => Promise<void>) =>
+  const over = (connection: ClientHttp2Session, call: Call, before?: () => Promise<void>) =>
     createGrpcTransport({
       baseUrl: session.authority,
-      readMaxBytes,
+      readMaxBytes: call.readMaxBytes ?? readMaxBytes,
       writeMaxBytes,
       acceptCompression: [],
       sessionManager: {
@@ -113,7 +114,7 @@ export function createClient(options: {
       limited(call, async (state) => {
         state.acting = acting;
         state.connection = connection ?? (await session.open(state.signal));
-        return await work(createCalls(service, over(state.connection)), { signal: state.signal });
+        return await work(createCalls(service, over(state.connection, call)), { signal: state.signal });
       });
 
   return {
@@ -125,7 +126,7 @@ export function createClient(options: {
       try {
         state.connection = await session.open(state.signal);
         if (call.lasting === "silent") state.inTime();
-        for await (const message of work(createCalls(service, over(state.connection)), { signal: state.signal })) {
+        for await (const message of work(createCalls(service, over(state.connection, call)), { signal: state.signal })) {
           begun?.();
           if (call.lasting) state.inTime();
           yield message;
@@ -159,7 +160,7 @@ export function createClient(options: {
               if (connection.destroyed) throw new Error("the connection was closed");
               state.sent = true;
             };
-            return await work(createCalls(service, over(connection, gate)), { signal: state.signal });
+            return await work(createCalls(service, over(connection, call, gate)), { signal: state.signal });
           }),
       };
     },

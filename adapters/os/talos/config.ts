@@ -1,6 +1,7 @@
 import { Code } from "@connectrpc/connect";
 import { parse } from "yaml";
 import { type Clock, type Permit, UnsupportedError } from "#events";
+import { fileKinds } from "../../files/kinds.ts";
 import type { ApplyMode, ApplyOptions, ConfigAnswer, DryRun } from "../port.ts";
 import { type Admitted, type Client, onlyMessage } from "./client.ts";
 import { asksForReboot, isAnswer, objectionIn, reasonIn, withoutValues } from "./config-refusal.ts";
@@ -28,6 +29,9 @@ async function toAnswer(config: string, response: Promise<ApplyConfigurationResp
   }
 }
 
+/** A response may contain a configuration twice: a resource has it in two encodings, and a diff has the old and the new one. */
+const readMaxBytes = 3 * fileKinds.machineConfig.limit;
+
 const bytes = (config: string) => new TextEncoder().encode(config);
 
 const configs = { namespace: "config", type: "MachineConfigs.config.talos.dev" };
@@ -35,7 +39,7 @@ const configs = { namespace: "config", type: "MachineConfigs.config.talos.dev" }
 /** Reads the active configuration with all its documents. The spec of this resource is the text of the configuration. */
 export async function readConfiguration({ ask, machine }: Client, signal: AbortSignal | undefined): Promise<string> {
   const operation = "machine configuration";
-  const spec = await getText(ask, { ...configs, id: "v1alpha1" }, { operation, signal });
+  const spec = await getText(ask, { ...configs, id: "v1alpha1" }, { operation, readMaxBytes, signal });
   const found = spec && unwrapped(spec);
   if (found?.trim()) return found;
   const why = found === undefined ? "the machine has none" : "the machine returned an empty one";
@@ -44,7 +48,7 @@ export async function readConfiguration({ ask, machine }: Client, signal: AbortS
 
 /** Reads the configuration that was last written to the disk in this boot. */
 export async function readStoredConfiguration({ ask }: Client, signal: AbortSignal | undefined): Promise<string | undefined> {
-  const spec = await getText(ask, { ...configs, id: "persistent" }, { operation: "stored machine configuration", signal });
+  const spec = await getText(ask, { ...configs, id: "persistent" }, { operation: "stored machine configuration", readMaxBytes, signal });
   return spec ? unwrapped(spec) : undefined;
 }
 
@@ -64,7 +68,7 @@ export async function diffConfiguration(
   mode: ApplyMode,
   signal: AbortSignal | undefined,
 ): Promise<ConfigAnswer> {
-  return await client.ask(MachineService, { operation: "apply-config --dry-run", signal }, (calls, options) =>
+  return await client.ask(MachineService, { operation: "apply-config --dry-run", readMaxBytes, signal }, (calls, options) =>
     toAnswer(config, calls.applyConfiguration({ data: bytes(config), mode: modes[mode], dryRun: true }, options)),
   );
 }
@@ -100,7 +104,7 @@ async function refusalOf(client: Client, config: string, clock: Clock, signal?: 
 
 /** It asks in mode `try`: any other dry run stops the timer of a person's `try`. */
 const judgeOnce = (client: Client, config: string, signal: AbortSignal | undefined) =>
-  client.ask(MachineService, { operation: "apply-config --dry-run", signal }, async (calls, options) => {
+  client.ask(MachineService, { operation: "apply-config --dry-run", readMaxBytes, signal }, async (calls, options) => {
     try {
       onlyMessage(await calls.applyConfiguration({ data: bytes(config), mode: Mode.TRY, dryRun: true }, options));
       return undefined;

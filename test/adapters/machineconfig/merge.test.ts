@@ -130,7 +130,7 @@ describe("documents", () => {
   it.each([
     ["keys that are maps themselves", "? ".repeat(150), /NON_STRING_KEY/],
     ["10,000 keys in one map", Array.from({ length: 10_000 }, (_, key) => `k${key}: v`).join("\n"), /RESOURCE_EXHAUSTION/],
-    ["more than a megabyte", `a: ${"x".repeat(1_100_000)}`, /1100003 characters; the limit is 1048576/],
+    ["more than 4 MiB", `a: ${"x".repeat(4_200_000)}`, /4200003 characters; the limit is 4194304/],
   ])("refuses %s, which would take too long", (_, text, message) => {
     expect(() => parseDocuments(text)).toThrow(message);
   });
