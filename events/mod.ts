@@ -222,7 +222,7 @@ export { createSecrets, minSecretLength, type Secrets, type SiteSecrets } from "
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy, healthyRecord } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, pinKey, settingsOf } from "./settings.ts";
+export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
@@ -233,6 +233,7 @@ export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcar
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
+export { summaryWithJournal } from "./summary-with-journal.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
 export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { isUnlisted, unlistedName } from "./unlisted.ts";

@@ -15,4 +15,5 @@ export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
 export { shellWord } from "./shell-word.ts";
 export { powerOffMethods, titledReason } from "./step-titles.ts";
+export { summaryWithJournal } from "./summary-with-journal.ts";
 export { fullVersion } from "./versions.ts";

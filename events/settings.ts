@@ -15,7 +15,13 @@ export interface Hold {
   readonly by: string;
   readonly since: string;
   readonly until?: string;
+  /** The program that has last extended the hold. `by` and `reason` are still those of whoever set it. */
+  readonly extendedBy?: string;
 }
+
+/** When a hold ends, in milliseconds. Infinite if it lasts until it is released. */
+export const holdEnd = ({ until }: { readonly until?: string | undefined }): number =>
+  until === undefined ? Number.POSITIVE_INFINITY : Date.parse(until);
 
 /** The names by which a hold can cover a machine. */
 export interface Place {

@@ -1,6 +1,6 @@
 import type { RolloutTable, RunStory } from "#adapters/operator/port.ts";
 import type { Entry, RunSummary } from "#events";
-import { waitsFor } from "#plain";
+import { summaryWithJournal, waitsFor } from "#plain";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
@@ -21,8 +21,11 @@ const beginMs = 30_000;
 const slowMs = 2000;
 const maxDisconnects = 5;
 
-/** Reads a run and its journal. */
-export const readRun = (shell: Shell, run: string): Promise<Run> => shell.client.get<Run>(`/v1/runs/${segment(run)}`);
+/** Reads a run and its journal. The server's summary says `finished` only after the run's cleanup, so the journal decides. */
+export async function readRun(shell: Shell, run: string): Promise<Run> {
+  const found = await shell.client.get<Run>(`/v1/runs/${segment(run)}`);
+  return { ...found, summary: summaryWithJournal(found.summary, found.journal) };
+}
 
 /** Reads the run of an event that was just accepted. Retries until the run exists, because it may start a moment later. */
 async function begun(shell: Shell, run: string): Promise<Run> {

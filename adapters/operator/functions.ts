@@ -13,6 +13,8 @@ export interface FunctionView {
   /** Its latest failed run. `detail` ends with the file and line, if they are known. */
   readonly lastError?: { readonly run: string; readonly at: string; readonly detail: string };
   readonly paused?: { readonly by: string; readonly since: string; readonly reason?: string };
+  /** Lightsout has disabled it, because its code crashes or hangs. `paused` is set too, and has the reason. */
+  readonly disabled?: true;
   /** How many of its runs have not finished. */
   readonly open: number;
   /** Up to ten finished runs, the newest first. */

@@ -196,6 +196,8 @@ export interface ShadowRow {
   readonly verdicts: readonly Verdict[];
   /** Guards other than trust that would have held the run back. */
   readonly heldBackBy: readonly string[];
+  /** The run was not the recovery of an unresponsive machine, so `then` is never `came-back-alone`. */
+  readonly notRecovery?: true;
   readonly then: "came-back-alone" | "switched-later" | "open";
   /** The time between the decision and what `then` describes; absent while that is `open`. */
   readonly afterMs?: number;
@@ -258,6 +260,8 @@ export interface Hold {
   /** ISO 8601, as is `until`. Without `until`, the hold lasts until somebody releases it. */
   readonly since: string;
   readonly until?: string;
+  /** The program that has last extended it. */
+  readonly extendedBy?: string;
 }
 
 /** What holds a machine, in words. */

@@ -1,5 +1,5 @@
 // What a program's token may do, within its role. Both tables list what is allowed, so a new event, field or route is refused.
-import { type BuiltinType, builtinEvents, holdRequested, type Incoming, isObject, LightsoutError } from "#events";
+import { type BuiltinType, builtinEvents, holdEnd, holdRequested, type Incoming, isObject, LightsoutError } from "#events";
 import type { OperatorApi } from "./port.ts";
 
 const request = ["machine", "reason"];
@@ -67,11 +67,9 @@ export async function checkProgramEvent(operator: Pick<OperatorApi, "holds">, ev
   if (builtin?.type === holdRequested.type) await refuseShorterHold(operator, event);
 }
 
-const endOf = (until: string | undefined): number => (until === undefined ? Number.POSITIVE_INFINITY : Date.parse(until));
-
 /** A hold replaces the one of the same name, so a shorter hold would be a release. */
 async function refuseShorterHold(operator: Pick<OperatorApi, "holds">, { data }: Incoming): Promise<void> {
   const { name, scope, until } = holdRequested.schema.parse(data);
   const existing = (await operator.holds()).find((hold) => hold.scope === scope && hold.name === name);
-  if (existing && endOf(until) < endOf(existing.until)) throw forbidden(`shorten the hold on ${name}`);
+  if (existing && holdEnd({ until }) < holdEnd(existing)) throw forbidden(`shorten the hold on ${name}`);
 }

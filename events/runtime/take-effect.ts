@@ -21,7 +21,7 @@ import { setDesired } from "../ledger.ts";
 import { setPause } from "../pauses.ts";
 import { type Watts, wattsKey } from "../power-seen.ts";
 import { createRecords } from "../records.ts";
-import { frozenByLightsout, type Hold, replaceBoard } from "../settings.ts";
+import { frozenByLightsout, type Hold, holdEnd, replaceBoard } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import type { RuntimeContext } from "./context.ts";
 
@@ -55,13 +55,17 @@ export async function takeEffect(
     );
     // Only a person undoes a person's decision to stop a recovery.
     if (want === "on" && !isAuto) await incidents.resume(key);
-  } else if (is(freezeRequested, data))
-    await settings.setFreeze({ reason: data.reason, by: about.emitted ? frozenByLightsout : about.by, since });
-  else if (is(freezeReleased, data)) {
+  } else if (is(freezeRequested, data)) {
+    const existing = about.isAuto && !about.emitted ? await settings.freeze() : undefined;
+    const own = { reason: data.reason, by: about.emitted ? frozenByLightsout : about.by };
+    // A program does not take over the freeze of somebody else.
+    await settings.setFreeze({ ...(existing && existing.by !== own.by ? existing : own), since });
+  } else if (is(freezeReleased, data)) {
     if (data.asOf === undefined || existedAt(await settings.freeze(), data.asOf)) await settings.setFreeze(undefined);
   } else if (is(holdRequested, data)) {
     const { scope, name, reason, until } = data;
-    await settings.setHold({ scope, name, reason, by: about.by, since, ...(until === undefined ? {} : { until }) });
+    const hold = { scope, name, reason, by: about.by, since, ...(until === undefined ? {} : { until }) };
+    await settings.setHold(about.isAuto ? setByProgram(hold, await settings.holds(clock.now())) : hold);
   } else if (is(holdReleased, data)) {
     const { asOf, name, scope } = data;
     const shown = (hold: Hold) => hold.scope === scope && hold.name === name && existedAt(hold, asOf);
@@ -89,6 +93,16 @@ export async function takeEffect(
   else if (is(functionPaused, data))
     await setPause(runtime.store, key, { isPaused: true, by: about.by, since, ...(data.reason && { reason: data.reason }) });
   else if (is(functionResumed, data)) await setPause(runtime.store, key, { isPaused: false, by: about.by, since });
+}
+
+/**
+ * A program that extends the hold of somebody else changes only its end. `since` is renewed too, so that an earlier release does not end
+ * it. The hold of a run is replaced, because each run of a function has another name.
+ */
+function setByProgram(hold: Hold, holds: readonly Hold[]): Hold {
+  const existing = holds.find(({ name, scope }) => scope === hold.scope && name === hold.name);
+  if (!existing || existing.by === hold.by || existing.by.startsWith("lightsout/") || holdEnd(hold) < holdEnd(existing)) return hold;
+  return { ...hold, by: existing.by, reason: existing.reason, extendedBy: hold.by };
 }
 
 /** Whether a setting that is to be released already existed at `asOf`. Without `asOf`, whether it exists now. */

@@ -9,7 +9,8 @@ function triggerOf({ on: { command, schedule, type } }: FunctionSpec): string {
   return command ? `chat /${command.name} (${command.role})` : type;
 }
 
-const pausedBy = ({ isPaused, ...paused }: PauseSetting): Pick<FunctionView, "paused"> => (isPaused ? { paused } : {});
+const pausedBy = ({ isPaused, ...paused }: PauseSetting): Pick<FunctionView, "paused" | "disabled"> =>
+  isPaused ? { paused, ...(paused.disabledCode !== undefined && { disabled: true }) } : {};
 
 function resultOf(summary: RunSummary): FunctionView["recent"] {
   const outcome = outcomeOfRun(summary);

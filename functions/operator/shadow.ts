@@ -1,5 +1,5 @@
 import type { Scorecard, ShadowRow } from "#adapters/operator/port.ts";
-import { builtinTypeOf, type Entry, nodeLost, nodeReady, type RunSummary, readJournal, type Worker } from "#events";
+import { builtinTypeOf, type Entry, isRecovery, nodeLost, nodeReady, type RunSummary, readJournal, type Worker } from "#events";
 
 /** A run and its journal. */
 interface Kept {
@@ -15,6 +15,8 @@ interface Observed extends Kept {
 }
 
 const isLoss = ({ summary }: Kept): boolean => builtinTypeOf(summary.event) === nodeLost.type;
+/** Only a machine that was down can come back. Any other is also reported Ready, for example after each reload. */
+const wasDown = ({ event }: RunSummary): boolean => isRecovery(builtinTypeOf(event) ?? "");
 
 /**
  * Keeps the first run for each loss. A reload or a released hold starts another recovery attempt for the same incident. An alert names no
@@ -63,7 +65,7 @@ export async function scorecard({ runs, runtime }: Worker, days: number): Promis
 
   async function withReturn(run: Kept): Promise<Observed> {
     const [started] = run.entries;
-    if (started?.is !== "started") return run;
+    if (started?.is !== "started" || !wasDown(run.summary)) return run;
     const [ready] = await runtime.bus.since(nodeReady, run.summary.key, started.position);
     return { ...run, ready, incident: isLoss(run) ? (started.event.data as { incident?: string }).incident : undefined };
   }
@@ -87,6 +89,7 @@ export async function scorecard({ runs, runtime }: Worker, days: number): Promis
       would: ended?.is === "finished" ? (ended.reason ?? "") : "",
       verdicts,
       heldBackBy: verdicts.filter(({ guard, says }) => guard !== "trust" && says !== "allow").map(({ guard }) => guard),
+      ...(!wasDown(summary) && { notRecovery: true }),
       then,
       ...(after === undefined ? {} : { afterMs: Math.max(0, after) }),
     };

@@ -8,7 +8,8 @@ import type { Surveyed } from "./survey.ts";
 function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const { name } = first.facts.machine;
   const { code } = first.readiness;
-  if (code === "drill-lapsed") return { commands: [lightsout("drill", name), lightsout("machines")] };
+  const flags = first.needsForcedDrill ? ["--force-off"] : [];
+  if (code === "drill-lapsed") return { commands: [lightsout("drill", name, ...flags), lightsout("machines")] };
   if (code === "bmc-disproved") return { commands: [lightsout("doctor", name), lightsout("restart-bmc", name), lightsout("drill", name)] };
   if (code === "budget") return { commands: [lightsout("runs"), lightsout("why", name)] };
   return { commands: [lightsout("doctor"), lightsout("why", name)], ...(code === "identity" && identityFix(first, all)) };

@@ -5,6 +5,7 @@ import { type FleetSources, viewFleet } from "../operator/fleet-view.ts";
 import { createObjections } from "../operator/objections.ts";
 import { readShownFacts } from "../operator/shown-facts.ts";
 import type { VerdictCache } from "../operator/verdict-cache.ts";
+import { needsForcedDrill } from "../rules/drill.ts";
 import { readinessFor } from "./classify.ts";
 import { createPrediction } from "./predict.ts";
 
@@ -19,6 +20,8 @@ export interface SurveySources extends FleetSources {
 export interface Surveyed {
   readonly facts: MachineFacts;
   readonly readiness: Readiness;
+  /** Set if its drill is no longer valid, and the next one must force it off. */
+  readonly needsForcedDrill?: boolean;
 }
 
 /** Whether a machine is in service and would not be recovered automatically, for whatever reason. */
@@ -39,7 +42,9 @@ export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[
     const facts = factsOf(machine);
     const judge = async () => ({ objections: await objectionsTo(machine) });
     const { objections } = await (recall?.(facts, judge) ?? judge());
-    return { facts, readiness: await predict(facts, objections) };
+    const readiness = await predict(facts, objections);
+    if (readiness.code !== "drill-lapsed") return { facts, readiness };
+    return { facts, readiness, needsForcedDrill: needsForcedDrill(machine, await look.runtime.settings.drill(machine.name)) };
   });
 }
 

@@ -16,6 +16,10 @@ export function describeHardware(
   return Object.fromEntries(Object.entries(parts).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])));
 }
 
+/** Whether only a drill with `--force-off` makes the machine's drill valid again. A drill without it may skip the forced power-off. */
+export const needsForcedDrill = (machine: Machine, drill: Drill | undefined): boolean =>
+  drill?.forceOff === "failed" && !cannotBeCut(machine);
+
 /**
  * Like `drillLapsed`, for facts that are known.
  *
@@ -29,8 +33,9 @@ export function whyLapsed(
 ): string | undefined {
   const { bmc, gpus, mains, name } = machine;
   if (!drill) return bmc || mains ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
-  if (drill.voided) return `its mainboard was replaced after its drill: lightsout drill ${name}`;
-  if (drill.forceOff === "failed" && !cannotBeCut(machine)) return `a drill could not force it off: lightsout drill ${name} --force-off`;
+  const isForced = needsForcedDrill(machine, drill);
+  if (drill.voided) return `its mainboard was replaced after its drill: lightsout drill ${name}${isForced ? " --force-off" : ""}`;
+  if (isForced) return `a drill could not force it off: lightsout drill ${name} --force-off`;
   if (drill.withoutCluster && hasCluster)
     return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;

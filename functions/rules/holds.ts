@@ -16,8 +16,10 @@ import { isCorrection, isHardOrder, liftsTaint, removes, returnsLate, sleeps, wa
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
-export const holdText = ({ by, name, reason, scope, until }: Hold): string =>
-  `held by ${personText(by)} (${scope} ${name}${until === undefined ? "" : `, until ${until}`}): ${reason}`;
+export const holdText = ({ by, extendedBy, name, reason, scope, until }: Hold): string => {
+  const parts = [`${scope} ${name}`, until && `until ${until}`, extendedBy && `extended by ${personText(extendedBy)}`];
+  return `held by ${personText(by)} (${parts.filter(Boolean).join(", ")}): ${reason}`;
+};
 
 /** An RFC 3339 timestamp. Text that `Date` would only guess at is not accepted: a hold must not end because of a guess. */
 const moment = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2})$/;

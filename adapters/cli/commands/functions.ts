@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { FunctionView } from "#adapters/operator/port.ts";
-import { personText } from "#plain";
+import { personText, shellWord } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
@@ -49,14 +49,14 @@ export function functionsCommand(program: Command, shell: Shell): void {
     );
 }
 
-function row({ builtin, id, nextAt, open, paused, recent, trigger }: FunctionView): (string | undefined)[] {
+function row({ builtin, disabled, id, nextAt, open, paused, recent, trigger }: FunctionView): (string | undefined)[] {
   const counts = [...Map.groupBy(recent, ({ outcome }) => outcome.status)].map(([status, runs]) => `${runs.length} ${status}`);
   const results = [...(open > 0 ? [`${open} open`] : []), ...counts].join(", ");
   return [
     id,
     builtin ? "built-in" : "own",
     trigger,
-    paused ? "paused" : "active",
+    disabled ? "disabled" : paused ? "paused" : "active",
     recent[0]?.run.slice(0, 12),
     results || undefined,
     nextAt,
@@ -66,5 +66,12 @@ function row({ builtin, id, nextAt, open, paused, recent, trigger }: FunctionVie
 const failureNote = ({ failing, id, lastError }: FunctionView): string[] =>
   failing && lastError ? [`${id} failed at ${lastError.at}: ${lastError.detail}`] : [];
 
-const pauseNote = ({ id, paused }: FunctionView): string[] =>
-  paused ? [`${id} was paused by ${personText(paused.by)} at ${paused.since}${paused.reason ? `: ${paused.reason}` : ""}`] : [];
+function pauseNote({ disabled, id, paused }: FunctionView): string[] {
+  if (!paused) return [];
+  const when = `at ${paused.since}${paused.reason ? `: ${paused.reason}` : ""}`;
+  if (!disabled) return [`${id} was paused by ${personText(paused.by)} ${when}`];
+  return [
+    `${id} was disabled ${when}`,
+    `  Fix its code and reload, or try it again unchanged: lightsout functions resume ${shellWord(id)}`,
+  ];
+}

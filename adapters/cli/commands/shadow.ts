@@ -25,14 +25,17 @@ export function shadowCommand(program: Command, shell: Shell): void {
 }
 
 function summary({ days, rows, sleep, totals }: Scorecard): string {
-  const { decided, cameBackAlone, heldBack, switchedLater, open } = totals;
+  const { decided, cameBackAlone, heldBack, switchedLater } = totals;
   if (decided === 0) return `${days} days: nothing ${sleep ? "except sleep " : ""}would have been done`;
   const what = rows.every((row) => row.function === "node-lost") ? "fenced" : "acted on";
+  const others = rows.filter((row) => row.notRecovery && row.then === "open").length;
+  const open = totals.open - others;
   const parts = [
     `${decided} would have been ${what}`,
     `${cameBackAlone} came back without help`,
     `${switchedLater} had a power action later`,
     ...(open > 0 ? [`${open} still open`] : []),
+    ...(others > 0 ? [`${others} not about an unresponsive machine`] : []),
     ...(heldBack > 0 ? [`${heldBack} stopped by a guard at any trust level`] : []),
   ];
   return paint("bold", `${days} days: ${parts.join(", ")}`);
@@ -40,10 +43,11 @@ function summary({ days, rows, sleep, totals }: Scorecard): string {
 
 const ends = { "came-back-alone": "came back without help", "switched-later": "had a power action", open: "no change since" } as const;
 
-function line({ at, machine, function: name, heldBackBy, would, then, afterMs }: ShadowRow): string {
+function line({ at, machine, function: name, heldBackBy, notRecovery, would, then, afterMs }: ShadowRow): string {
   const after = afterMs === undefined ? "" : ` after ${humanDuration(afterMs)}`;
   const held = heldBackBy.length === 0 ? "" : `; stopped by ${heldBackBy.join(", ")} at any trust level`;
-  return `${at}  ${machine}  ${name}: ${would}${held}; ${ends[then]}${after}`;
+  const end = notRecovery && then === "open" ? "" : `; ${ends[then]}${after}`;
+  return `${at}  ${machine}  ${name}: ${would}${held}${end}`;
 }
 
 function sleepLines({ machines, saved, waits }: SleepShadow): Line[] {

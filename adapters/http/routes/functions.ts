@@ -15,7 +15,15 @@ const functionView = z.strictObject({
     .strictObject({ run: z.string(), at: z.string(), detail: z.string() })
     .exactOptional()
     .describe("its latest failed run; detail ends with the file and line, if they are known"),
-  paused: z.strictObject({ by: z.string(), since: z.string(), reason: z.string().exactOptional() }).exactOptional(),
+  paused: z
+    .strictObject({
+      by: z.string(),
+      since: z.string(),
+      reason: z.string().exactOptional(),
+      disabledCode: z.string().exactOptional().describe("the digest of the code that was disabled"),
+    })
+    .exactOptional(),
+  disabled: z.literal(true).exactOptional().describe("Lightsout has disabled it, because its code crashes or hangs; paused is set too"),
   open: z.int().describe("how many of its runs have not finished"),
   recent: z.array(z.strictObject({ run: z.string(), at: z.string(), outcome })).describe("up to ten finished runs, newest first"),
 });

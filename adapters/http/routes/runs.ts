@@ -6,6 +6,7 @@ import {
   type RunSummary,
   runCancelRequested,
   runResumeRequested,
+  summaryWithJournal,
   switchesOff,
   switchesOn,
 } from "#events";
@@ -69,7 +70,7 @@ export const runRoutes: readonly Route[] = [
     errors: ["run"],
     async handle({ operator, param }) {
       const run = await findRun(operator, param("id"));
-      return json({ ...run, ...(await operator.story?.(run.summary)) });
+      return json({ ...run, ...(await operator.story?.(summaryWithJournal(run.summary, run.journal))) });
     },
   }),
   route({

@@ -94,6 +94,7 @@ export const hold = component<Hold>()(
       by: z.string(),
       since: timestamp,
       until: timestamp.exactOptional().describe("absent if the hold lasts until it is released"),
+      extendedBy: z.string().exactOptional().describe("the program that has last extended the hold of somebody else"),
     })
     .describe("a hold, which blocks actions on a machine, pool or rack"),
 );
@@ -152,6 +153,7 @@ export const scorecard = component<Scorecard>()(
             would: z.string(),
             verdicts: z.array(verdict),
             heldBackBy: z.array(z.string()).describe("guards that would have stopped it at any trust level"),
+            notRecovery: z.literal(true).exactOptional().describe("the run was not the recovery of an unresponsive machine"),
             // biome-ignore lint/suspicious/noThenProperty: a field of the response, which never holds a function.
             then: z.enum(["came-back-alone", "switched-later", "open"]),
             afterMs: z.number().exactOptional(),

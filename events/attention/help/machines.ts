@@ -137,7 +137,10 @@ export const machineHelp = {
       step("Show the cause, and when a budget is available again", "lightsout why <machine>"),
       step("Find the mismatch", "lightsout doctor <machine>"),
       step("If its mainboard was replaced, accept the new identity", "lightsout replace <machine>"),
-      step("If its drill is no longer valid, repeat it. This restarts the machine", "lightsout drill <machine>"),
+      step(
+        "If its drill is no longer valid, repeat it, with `--force-off` if a forced power-off has failed. This restarts the machine",
+        "lightsout drill <machine>",
+      ),
     ],
   },
 } satisfies HelpByKind;

@@ -50,6 +50,10 @@ describe("--wait", () => {
     if (code === 5) expect(out).toMatch(/lightsout (approve|resume) run-1/);
     const document = JSON.parse((await run("power", "off", "r740-01", "--wait", "--json")).out);
     expect(document.ended[0].journal).toHaveLength(facts.length);
+    // The server's summary lags behind, and still says running.
+    const last = facts.at(-1)?.is;
+    expect(document.ended[0].summary.status).toBe(last === "asked" ? "asking" : last);
+    if (last === "finished") expect(document.ended[0].summary.outcome.status === "ok").toBe(code === 0);
   });
 
   it("shows the progress of a run live, even if the run has not started yet", async () => {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { nextRounds } from "#events";
+import { nextRounds, nodeReady } from "#events";
 import { scorecard } from "#functions/operator/shadow.ts";
+import { createRig } from "#test/adapters/cli/rig.ts";
 import { type Rig, rack, startRig } from "#test/functions/rig.ts";
 
 /** Far enough apart that two losses are not a storm. */
@@ -66,4 +67,18 @@ test("with trust observe a loss is listed at once, shows the machine's own plan,
   expect(await rig.runtime.attention.all()).toEqual([]);
   await goes(rig, "gpu-02");
   expect((await scorecard(rig.worker, 14)).totals).toMatchObject({ decided: 2, cameBackAlone: 1, open: 1 });
+});
+
+test("a healthy machine whose restart was only observed has not come back", async () => {
+  const rig = await startRig({ machines: rack.map((name) => ({ name, trust: "observe" as const })), watch: true });
+  await rig.clock.sleep(120_000);
+  await rig.ended(await rig.say("power-cycle", { machine: "gpu-02" }));
+  await rig.runtime.bus.publish(nodeReady, { machine: "gpu-02", bootID: "the-same" }, { id: "again", source: "test" });
+  const card = await scorecard(rig.worker, 14);
+  expect(card).toMatchObject({ totals: { decided: 1, cameBackAlone: 0 }, rows: [{ notRecovery: true }] });
+  const { operator, run } = await createRig();
+  operator.shadow = async () => card;
+  const { out } = await run("shadow");
+  expect(out).toContain("0 came back without help, 0 had a power action later, 1 not about an unresponsive machine");
+  expect(out).not.toMatch(/after 0ms|still open|no change since/);
 });

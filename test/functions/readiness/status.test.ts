@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { siteStatus } from "#adapters/http/schema/readiness.ts";
+import { setPause } from "#events";
 import { paces } from "#test/simulate/process.ts";
 import { board, deviceError, type Site, startSite } from "./site.ts";
 
@@ -159,4 +160,26 @@ test("a blocked quorum is listed even if the etcd controller does not report it"
   world.etcd.alarms.push({ member: world.etcd.members[0].id, alarm: "no-space" });
   await pass(15);
   expect((await status()).problems).toContainEqual(expect.objectContaining({ id: "quorum", machines: ["cp-1", "cp-2", "cp-3"] }));
+});
+
+test.for([{}, { voided: true }])("after a failed forced power-off, the advice is a drill with --force-off (%j)", async (more) => {
+  const site = await startSite();
+  const { settings } = site.running.worker.runtime;
+  await settings.setDrill("w-1", { ...(await settings.drill("w-1")), forceOff: "failed", ...more });
+  await site.pass(15);
+  const command = "lightsout drill w-1 --force-off";
+  expect((await site.status()).problems).toMatchObject([
+    { why: expect.stringContaining(command), commands: [command, "lightsout machines"] },
+  ]);
+});
+
+test("functions shows a function that Lightsout has disabled as disabled, and keeps paused in JSON", async () => {
+  const site = await startSite();
+  const pause = { isPaused: true, by: "Lightsout", since: "2026-01-01T00:00:00.000Z", reason: "it crashed", disabledCode: "a" };
+  await setPause(site.running.worker.runtime.store, "node-lost", pause);
+  await site.cli("functions pause wake");
+  const { out } = await site.cli("functions");
+  expect(out).toMatch(/node-lost +disabled .*wake-requested +paused .*node-lost was disabled at .*: it crashed/s);
+  const { functions } = await site.json("functions");
+  expect(functions.filter(({ disabled }) => disabled)).toMatchObject([{ id: "node-lost", paused: { by: "Lightsout" } }]);
 });

@@ -17,8 +17,8 @@ export function Functions({ board: { runs } }: { board: Board }): View {
   if (!data) return [say("function", "Functions"), problem(error) ?? html`<p class="empty">Loading…</p>`];
   const text = route.value.query.get("q") ?? "";
   const words = text.toLowerCase().split(/\s+/);
-  const matches = ({ failing, id, paused, trigger }: FunctionView) => {
-    const about = joined([id, trigger, paused && "paused", failing && "failing"], " ").toLowerCase();
+  const matches = ({ disabled, failing, id, paused, trigger }: FunctionView) => {
+    const about = joined([id, trigger, paused && "paused", disabled && "disabled", failing && "failing"], " ").toLowerCase();
     return words.every((word) => about.includes(word));
   };
   const { builtin = [], own = [] } = Object.groupBy(data.functions.filter(matches), (one) => (one.builtin ? "builtin" : "own"));
@@ -33,32 +33,34 @@ export function Functions({ board: { runs } }: { board: Board }): View {
 }
 
 function headline(functions: readonly FunctionView[]): View {
-  const sentence = (state: "failing" | "paused"): string | undefined => {
-    const ids = functions.filter((one) => one[state]).map(({ id }) => id);
+  const sentence = (state: "failing" | "disabled" | "paused"): string | undefined => {
+    const ids = functions.filter((one) => one[state] && !(state === "paused" && one.disabled)).map(({ id }) => id);
     return ids.length === 0 ? undefined : `${some(ids)} ${ids.length === 1 ? "is" : "are"} ${state}.`;
   };
-  const [failing, paused] = [sentence("failing"), sentence("paused")];
+  const [failing, paused] = [joined([sentence("disabled"), sentence("failing")], " "), sentence("paused")];
   if (failing) return say("fault", failing, paused);
   return paused ? say("freeze", paused) : say("check", "No function is failing or paused.");
 }
 
 const timeOf = (time: string): string => when(Date.parse(time));
 
-function markOf({ failing, open, paused }: FunctionView): Mark {
+function markOf({ disabled, failing, open, paused }: FunctionView): Mark {
+  if (disabled) return "fault";
   if (paused) return "freeze";
   if (failing) return "fault";
   return open > 0 ? "work" : "ready";
 }
 
 function lineOf(view: FunctionView): Line {
-  const { failing, id, lastError, nextAt, open, paused, recent, trigger } = view;
+  const { disabled, failing, id, lastError, nextAt, open, paused, recent, trigger } = view;
   const facts = [`Trigger: ${trigger}`, nextAt && `Next run: ${timeOf(nextAt)}`, open > 0 && `${count(open, "run")} in progress`];
-  const pause = paused && joined([`Paused${byWhom(paused.by)} since ${timeOf(paused.since)}`, paused.reason], ": ");
+  const pause =
+    paused && joined([`${disabled ? "Disabled" : `Paused${byWhom(paused.by)}`} since ${timeOf(paused.since)}`, paused.reason], ": ");
   return {
     key: id,
     is: markOf(view),
     subject: id,
-    what: paused ? "is paused" : failing && "is failing",
+    what: disabled ? "is disabled" : paused ? "is paused" : failing && "is failing",
     below: [
       html`<p>${joined(facts, ". ")}</p>`,
       pause && html`<p class="pause">${pause}</p>`,
