@@ -33,8 +33,11 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
   const { config, file, inventory } = loadConfig(asked.config, options);
   const source = dirname(file);
   const secrets = environmentFile([...references], env);
+  requireInstalled(config);
   const filesOf = (one: Config, folder: string): string[] => [
-    ...namedFiles(one).flatMap(({ needed, path }) => (needed !== "made" || path === one.cluster?.kubeconfig ? path : [])),
+    ...namedFiles(one).flatMap(({ isInstalled, needed, path }) =>
+      (needed !== "made" && !isInstalled) || path === one.cluster?.kubeconfig ? path : [],
+    ),
     ...[...references].flatMap((text) => referredFile(text, { env, folder }) ?? []),
   ];
 
@@ -80,6 +83,17 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
 }
 
 const isHidden = (path: string): boolean => hiddenFolders.some((folder) => isInside(folder, path));
+
+/** The programs of outlets have absolute paths and are not copied, so the service must be able to run them where they are. */
+function requireInstalled(config: Config): void {
+  for (const { flaw, path, what, writers } of namedFiles(config).filter(({ isInstalled }) => isInstalled)) {
+    const why = isHidden(path) ? `its sandbox hides ${path}` : (flaw?.(path) ?? writers(path))?.message;
+    if (why === undefined) continue;
+    throw new Failure("failed", `The service could not run ${what}: ${why}`, {
+      hint: "Install the program as root with mode 755, for example in /usr/local/sbin, set mains.program to that path, and try again",
+    });
+  }
+}
 
 /** The files that `init` finds in a home folder. */
 const loginsOf = ({ cluster, talos }: Config): { keys: readonly [string, string]; path: string | undefined }[] => [

@@ -181,7 +181,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       address: 10.0.10.31
       password: ${env:R740_01_BMC_PASSWORD}
       tls: { trustOnFirstUse: true }     # or: { ca: ./bmc-ca.pem }, { pin: <sha-256> }; old iDRACs: legacy: true
-    # mains:                     # the outlets that power it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan (docs/how-to/plugs-and-pdus.md)
+    # mains:                     # the outlets that power it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan, command (docs/how-to/plugs-and-pdus.md)
     #   - { kind: apc, address: 10.0.30.2, outlet: 5, community: "${env:PDU_COMMUNITY}" }
     #   - { kind: apc, address: 10.0.30.3, outlet: 5, community: "${env:PDU_COMMUNITY}" }
 

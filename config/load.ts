@@ -7,6 +7,7 @@ import { findings } from "./schema/findings.ts";
 import { imageUrls } from "./schema/firmware.ts";
 import type { Readings } from "./schema/machines-csv.ts";
 import type { MachineConfig } from "./schema/merge.ts";
+import { foreignPrograms } from "./schema/outlet-programs.ts";
 import { contentProblems, fileProblems, withPaths } from "./schema/paths.ts";
 import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
 import { type Config, configSchema } from "./schema/schema.ts";
@@ -157,8 +158,10 @@ function parseWith(bytes: Uint8Array, from: Source, readings: Readings): Omit<Lo
   };
   const texts = createTexts(isRawMap(written.value) ? { ...written.value, machines } : written.value, refer, found);
   const merged: MachineConfig[] = [];
+  const elsewhere = from.instead !== undefined || inventory.file !== from.file;
+  if (elsewhere) found.push(...foreignPrograms(document.value, { ...(isRawMap(written.value) && written.value), machines }));
   const parsed = configSchema({
-    elsewhere: from.instead !== undefined || inventory.file !== from.file,
+    elsewhere,
     inherited: texts.inherited,
     onMerged(machine, index) {
       merged[index] = machine;

@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { explain, LightsoutError } from "#events";
+import { signalGroup } from "../process-group.ts";
 
 /** Environment variables that the program gets, to find programs and files and to reach the network. All others may contain secrets. */
 const passed = ["PATH", "HOME", "LANG", "TMPDIR", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"];
@@ -47,14 +48,6 @@ export async function runCommand(
     stop.removeEventListener("abort", end);
     // Another process may have the same process id by then.
     clearTimeout(force);
-  }
-}
-
-function signalGroup(pid: number | undefined, name: NodeJS.Signals): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, name);
-  } catch {
-    // The process has already ended.
   }
 }
 

@@ -39,8 +39,8 @@ export interface Machine {
     /** The most that a device of this kind can do. `Power.capabilities` reads what this one can. */
     readonly can?: readonly Capability[];
   };
-  /** The outlets that feed it, each with its `Outlet.name`. Absent if none is configured. */
-  readonly mains?: readonly { readonly kind: string; readonly name: string }[];
+  /** The outlets that feed it, each with its `Outlet.name`. Absent if none is configured. `isUnmetered`: it is known to have no meter. */
+  readonly mains?: readonly { readonly kind: string; readonly name: string; readonly isUnmetered?: true }[];
   /** Kubernetes Node name. */
   readonly node: string;
   /** Address of the Talos API and the kubelet, if given. */

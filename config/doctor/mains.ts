@@ -1,11 +1,11 @@
 import { wayText } from "#adapters/operator/machines.ts";
-import { outletName } from "#adapters/power/mains/drivers.ts";
+import { outletFacts } from "#adapters/power/mains/drivers.ts";
 import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { OutletAbout } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema/schema.ts";
-import { broken, type Finding, failure, ok, tryWithin, warning } from "./check.ts";
+import { broken, type Finding, failure, findings as findingsOf, ok, tryWithin, warning } from "./check.ts";
 
 /** A machine that runs draws more than `leastOn` watts, and one that is off less than `mostOff`. */
 const [leastOn, mostOff] = [2, 100];
@@ -29,11 +29,21 @@ export async function checkMains(
 ): Promise<readonly Finding[]> {
   const seen = await Promise.all(outlets.map((outlet, index) => checkOutlet(outlet, "id" in (mains[index] ?? {}), withinMs)));
   if (seen.length === 0) return [];
-  const abilities = waysOf({ mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }, { can: undefined }).map(
-    wayText,
-  );
-  return [...seen.flatMap(({ findings }) => findings), ...compare(name, seen, byBmc), ok("abilities of mains", abilities.join())];
+  const abilities = waysOf({ mains: mains.map(outletFacts) }, { can: undefined }).map(wayText);
+  const mistakes = await Promise.all(outlets.map((outlet) => findMistakes(outlet, withinMs)));
+  return [
+    ...mistakes.flat(),
+    ...seen.flatMap(({ findings }) => findings),
+    ...compare(name, seen, byBmc),
+    ok("abilities of mains", abilities.join()),
+  ];
 }
+
+/** Separate from reading the outlet, which such a mistake may prevent. */
+const findMistakes = (outlet: OpenOutlet, withinMs: number): Promise<readonly Finding[]> =>
+  findingsOf("outlet settings", withinMs, async (signal) =>
+    (await outlet.mistakes(signal)).map(({ fix, message }) => failure("outlet settings", `${outlet.name}: ${message}`, fix)),
+  );
 
 async function checkOutlet(outlet: OpenOutlet, hasId: boolean, withinMs: number): Promise<Seen> {
   const read = await tryWithin(withinMs, async (signal) => ({

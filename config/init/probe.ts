@@ -1,9 +1,9 @@
 import type { PowerDriver, Recognised } from "#adapters/power/driver.ts";
 import { type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
-import type { OutletDriver, RecognisedOutlets } from "#adapters/power/mains/driver.ts";
-import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
+import type { NativeOutletDriver, RecognisedOutlets } from "#adapters/power/mains/driver.ts";
+import { type NativeOutletKind, nativeOutletDrivers, nativeOutletKinds } from "#adapters/power/mains/drivers.ts";
 
-export type Kind = BmcKind | OutletKind;
+export type Kind = BmcKind | NativeOutletKind;
 
 /** A protocol that an address answers. */
 export interface Answer extends Recognised, Partial<Omit<RecognisedOutlets, keyof Recognised | "port">> {
@@ -13,14 +13,14 @@ export interface Answer extends Recognised, Partial<Omit<RecognisedOutlets, keyo
 }
 
 export const isBmcKind = (kind: Kind): kind is BmcKind => kind in drivers;
-export const driverOf = (kind: Kind): PowerDriver | OutletDriver => (isBmcKind(kind) ? drivers[kind] : outletDrivers[kind]);
-export const allKinds: readonly Kind[] = [...bmcKinds, ...outletKinds];
+export const driverOf = (kind: Kind): PowerDriver | NativeOutletDriver => (isBmcKind(kind) ? drivers[kind] : nativeOutletDrivers[kind]);
+export const allKinds: readonly Kind[] = [...bmcKinds, ...nativeOutletKinds];
 
 /** Whether it answers without TLS, although TLS is the default of its kind. */
 export const isPlain = ({ certificate, kind }: Answer): boolean =>
   !certificate && "tls" in driverOf(kind).keys && !("tlsPort" in driverOf(kind));
 
-type Ports = Pick<PowerDriver, "plainPort"> & Pick<OutletDriver, "port" | "tlsPort" | "otherPort">;
+type Ports = Pick<PowerDriver, "plainPort"> & Pick<NativeOutletDriver, "port" | "tlsPort" | "otherPort">;
 
 /** The ports at which a kind is looked for, the best first. */
 export function usualPorts(kind: Kind): readonly number[] {

@@ -54,14 +54,18 @@ export const outletColumn = (index: number): string => (index === 0 ? "mains" : 
 
 type Part = z.core.JSONSchema.BaseSchema;
 
+const asNew = (key: Key): Key => ({ ...key, isNew: true });
+const newOutletKeys = ["program", "plug", "options"];
+
 /** All keys below a part of the schema. A key with a short form is a key itself, and one that may be a list stands for one item. */
 function keysOf(part: Part, path: readonly string[] = []): readonly Key[] {
   const { additionalProperties: entry, anyOf, inOneWord, items, properties, type } = part;
   if (path.join() === "mains")
-    return Array.from({ length: maxOutlets }, (_, index) => keysOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
+    return Array.from({ length: maxOutlets }, (_, index) => keysOf(anyOf?.[0] ?? {}, ["mains", String(index)]))
+      .flat()
+      .map((key) => (newOutletKeys.includes(key.path[2] ?? "") ? asNew(key) : key));
   const [first, index, ...rest] = path;
   const name = (first === "mains" ? [outletColumn(Number(index)), ...rest] : path).join(".");
-  const asNew = (key: Key): Key => ({ ...key, isNew: true });
   const item = anyOf?.find((form) => form.properties);
   if (item && anyOf?.some((form) => form.type === "array")) return keysOf(item, path).map(asNew);
   if (properties) {

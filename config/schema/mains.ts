@@ -6,13 +6,16 @@ import { present } from "#events";
 import { atOneLevel } from "./bmc.ts";
 import type { Finding } from "./problem.ts";
 
+const forPdu = "Write the PDU's family: apc, apc-rpdu or raritan. For another, write command, and set program to its fence agent";
+
 const kind = choice(outletKinds, {
   "home-assistant": "Write homeassistant",
-  snmp: "Write the PDU's family: apc, apc-rpdu or raritan",
-  pdu: "Write the PDU's family: apc, apc-rpdu or raritan",
+  snmp: forPdu,
+  pdu: forPdu,
+  ...Object.fromEntries(["fence", "fence-agent", "script", "exec"].map((word) => [word, "Write command, and set program"])),
 })
   .optional()
-  .describe("The type of smart plug or PDU; apc-rpdu is for APC's AP7000 series.");
+  .describe("The type of smart plug or PDU; apc-rpdu is for APC's AP7000 series, and command runs a fence agent or script.");
 
 const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
   Object.values<OutletDriver>(outletDrivers)
@@ -28,8 +31,8 @@ export const writtenMains = z.union([entry, z.array(entry).min(1)]);
 type Written = z.output<typeof writtenMains> | undefined;
 
 /**
- * Completes the outlets of one machine. Each takes what it lacks from the entries of `inherited` that name no other kind and no other
- * address, so that one device never gets the password of another. What is wrong is reported.
+ * Completes the outlets of one machine. Each takes what it lacks from the entries of `inherited` that name no other kind, address
+ * or program, so that one device never gets the password of another. What is wrong is reported.
  *
  * @param inherited the most specific level first
  */
@@ -42,7 +45,7 @@ export function completeMains(
   const shared: readonly Entry[] = inherited.flatMap((level) => level ?? []);
   const outlets = [written].flat().map((own: Entry, index) => {
     let merged: Entry = present(own);
-    for (const other of shared) if (agree(merged, other)) merged = { ...present(other), ...merged };
+    for (const other of shared) if (agree(merged, other)) merged = withInherited(merged, other);
     if (merged.kind !== undefined && "tlsPort" in outletDrivers[merged.kind]) {
       // A `tls` for all kinds is meant for those that need one. It must not turn on HTTPS for a plug.
       const named = shared.filter((other) => (other.kind ?? other.address) !== undefined && agree(merged, other));
@@ -54,8 +57,14 @@ export function completeMains(
   return outlets.every((outlet) => outlet !== undefined) ? outlets : undefined;
 }
 
+/** `options` are inherited one by one. */
+function withInherited(own: Entry, other: Entry): Entry {
+  const options = own.options && other.options ? { options: { ...other.options, ...own.options } } : {};
+  return { ...present(other), ...own, ...options };
+}
+
 const agree = (one: Entry, other: Entry) =>
-  ["kind", "address"].every((key) => one[key] === undefined || other[key] === undefined || one[key] === other[key]);
+  ["kind", "address", "program"].every((key) => one[key] === undefined || other[key] === undefined || one[key] === other[key]);
 
 function complete(merged: Entry, own: Entry, report: (finding: Finding) => void): AnyOutlet | undefined {
   const lacks = (key: string) => {
@@ -75,6 +84,6 @@ function complete(merged: Entry, own: Entry, report: (finding: Finding) => void)
   });
   if (read.some(({ success }) => !success)) return undefined;
   const outlet = present({ kind: merged.kind, ...Object.fromEntries(read.map(({ data, key }) => [key, data])) }) as AnyOutlet;
-  for (const { key, ...misfit } of driver.misfits?.(outlet) ?? []) report({ path: [key], ...misfit });
+  for (const { key, ...misfit } of driver.misfits?.(outlet) ?? []) report({ path: key.split("."), ...misfit });
   return outlet;
 }

@@ -11,6 +11,7 @@ import { hasTls } from "../wire/api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "./file-access.ts";
 import { withImagePaths } from "./firmware.ts";
 import type { ApiTls } from "./http.ts";
+import { unrunnable } from "./outlet-programs.ts";
 import type { Finding } from "./problem.ts";
 import type { Config } from "./schema.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
@@ -119,6 +120,8 @@ export interface NamedFile {
   readonly needed: "start" | "use" | "made";
   /** Checks whether other users could change it. */
   readonly writers: (path: string) => AccessTrouble | undefined;
+  /** It is installed on the host, so `config copy` leaves it where it is. */
+  readonly isInstalled?: true;
   /** Checks its content. */
   readonly flaw?: (path: string) => AccessTrouble | undefined;
 }
@@ -175,8 +178,11 @@ export function namedFiles(config: Config): readonly NamedFile[] {
       if (!isUrl(file)) add(["pools", pool, "firmware"], file, `a firmware image of ${name}`, { writers: () => undefined });
     const authority = authorityOf(bmc);
     add(["machines", index, "bmc", "tls", "ca"], authority, `the certificate authority of ${name}'s BMC`, { needed: "start" });
-    for (const outlet of mains ?? [])
+    for (const outlet of mains ?? []) {
       add(["machines", index, "mains"], authorityOf(outlet), `the certificate authority of ${name}'s outlet`, { needed: "start" });
+      if (outlet.kind === "command")
+        add(["machines", index, "mains"], outlet.program, `the program of ${name}'s outlet`, { flaw: unrunnable, isInstalled: true });
+    }
     add(["machines", index, "talos", "config"], own?.base, `the base configuration of ${name}`, { secret: true });
     for (const patch of own?.patches ?? []) add(["machines", index, "talos", "patches"], patch, `a patch of ${name}`, { secret: true });
   }

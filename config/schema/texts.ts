@@ -71,7 +71,8 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
       const near = nearest(all, ["<name>", "<rack>", "<pool>"], 1)[0];
       const fix = near === undefined ? "Use <name>, <rack> or <pool>" : `Did you mean ${near}?`;
       if (!isKey(key)) found.push({ path: [...path], message: `${shown(all)} is not a known placeholder`, fix });
-      else if (isKey(path.at(-1)))
+      // A CSV file must not choose the program of an outlet through a name or rack.
+      else if (isKey(path.at(-1)) || (path.at(-1) === "program" && path.includes("mains")))
         found.push({ path: [...path], message: `${shown(all)} cannot be used here`, fix: `Write the ${path.at(-1)} itself` });
     }
   };

@@ -36,7 +36,9 @@ export function endpointsOf(config: Config): Endpoint[] {
     ...endpointAt("boot-images", netboot?.source),
     ...endpointAt("sign-on", http.signOn?.issuer),
     ...machines.flatMap(({ bmc, mains = [], name: machine }): Endpoint[] => [
-      ...mains.map((outlet): Endpoint => ({ role: "outlet", host: outlet.address, port: outletPort(outlet), machine })),
+      ...mains.flatMap((outlet): Endpoint[] =>
+        outlet.address === undefined ? [] : [{ role: "outlet", host: outlet.address, port: outletPort(outlet), machine }],
+      ),
       ...(bmc ? [{ role: "bmc", host: bmc.address, port: bmc.port, machine } as const] : []),
     ]),
   ];

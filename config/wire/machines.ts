@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/mod.ts";
 import { type Declaration, emptySchematic } from "#adapters/machineconfig/mod.ts";
 import { drivers } from "#adapters/power/drivers.ts";
-import { outletName } from "#adapters/power/mains/drivers.ts";
+import { outletFacts } from "#adapters/power/mains/drivers.ts";
 import { type Duration, factoryInstallerIn, present, publicFactory } from "#events";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 
@@ -9,7 +9,7 @@ import type { Config, MachineConfig } from "../schema/schema.ts";
 export function machinesOf(config: Config): Machine[] {
   return config.machines.map(({ patience: _, talos: __, written: ___, bmc, mains, ...machine }) => ({
     ...machine,
-    ...(mains && { mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }),
+    ...(mains && { mains: mains.map(outletFacts) }),
     ...(bmc && {
       bmc: { kind: bmc.kind, address: bmc.address, can: drivers[bmc.kind].can, ...(bmc.port !== undefined && { port: bmc.port }) },
     }),

@@ -4,6 +4,7 @@ import { readFirmware } from "../fleet/boots.ts";
 import type { MachineFacts } from "../fleet/status.ts";
 import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../recovery/rules/evidence.ts";
 import { cutAfterMs } from "../recovery/suspicion.ts";
+import { lacksMeter } from "../rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 /** Kubernetes's default time until a Node is Unknown. */
@@ -16,7 +17,7 @@ const shorterPatience = "set a shorter grace period (patience), at the risk of f
 export async function failoverOf({ machine, node, power }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
   const { bmc, cutRestarting, mains, name, offFor } = machine;
   const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
-  if (ports.cluster.absent || !(bmcProves || mains)) return undefined;
+  if (ports.cluster.absent || !(bmcProves || (mains && !lacksMeter(machine)))) return undefined;
   const record = (await ports.history.evidence?.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;

@@ -8,6 +8,9 @@ export const wakesOnly = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can !=
 /** Whether Lightsout can wake the machine, and nothing can cut its power. */
 export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean => wakesOnly(machine) && !machine.mains;
 
+/** Whether one of the machine's outlets is known to have no meter. */
+export const lacksMeter = ({ mains = [] }: Pick<Machine, "mains">): boolean => mains.some(({ isUnmetered }) => isUnmetered);
+
 /** Whether the machine's `bmc` can ask only an operating system with its maker's agent to shut down. */
 export const needsAgent = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can?.includes("needs-agent") === true;
 
@@ -58,15 +61,22 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
 
 function mainsWay(mains: NonNullable<Machine["mains"]>, { outletsProven, startsWithMains }: WayFacts): Way {
   const way = { key: "mains", name: mains.map(({ name }) => name).join(" and ") } as const;
+  const noMeter = lacksMeter({ mains }) && "no meter confirms that the machine has lost power, so volumes are not released";
   if (outletsProven === undefined)
-    return { ...way, can: ["cut power", "switch on (after a drill)"], proves: ["off (after a drill)"], limits: [] };
+    return {
+      ...way,
+      can: ["cut power", "switch on (after a drill)"],
+      proves: those(!noMeter && "off (after a drill)"),
+      limits: those(noMeter),
+    };
   return {
     ...way,
     can: those(outletsProven && startsWithMains && "switch on", "cut power"),
-    proves: those(outletsProven && "off"),
+    proves: those(outletsProven && !noMeter && "off"),
     limits: those(
       !outletsProven && "no drill has verified that it feeds the machine, so turning it off needs approval",
       outletsProven && !startsWithMains && "the machine does not start when power is restored",
+      noMeter,
     ),
   };
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { OutletKind } from "#adapters/power/mains/drivers.ts";
+import type { NativeOutletKind } from "#adapters/power/mains/drivers.ts";
 import { type HomeAssistantOptions, homeAssistant } from "./home-assistant.ts";
 import type { Host } from "./host.ts";
 import { createRelay, type OutletDevice } from "./outlet-relay.ts";
@@ -39,7 +39,7 @@ export interface OutletsOptions extends HomeAssistantOptions {
 
 /** Starts a device with one outlet for each of `hosts`; `undefined` is an outlet that feeds nothing. All are on. */
 export async function startOutlets(
-  kind: OutletKind,
+  kind: NativeOutletKind,
   hosts: readonly (Host | undefined)[],
   options: OutletsOptions = {},
 ): Promise<SimulatedOutlets> {

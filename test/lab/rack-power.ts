@@ -1,4 +1,4 @@
-import type { OutletKind } from "#adapters/power/mains/drivers.ts";
+import type { NativeOutletKind } from "#adapters/power/mains/drivers.ts";
 import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createIpmiBmc, type IpmiBmc } from "./ipmi-bmc.ts";
@@ -9,7 +9,7 @@ import type { PersonalityName } from "./redfish-personalities.ts";
 export interface Ways {
   readonly bmc: PersonalityName | "ipmi" | "amt" | "proxmox" | "pikvm" | "wol" | "none";
   /** One device for each of its power supplies. */
-  readonly mains?: readonly OutletKind[];
+  readonly mains?: readonly NativeOutletKind[];
 }
 
 export interface WaysAround {

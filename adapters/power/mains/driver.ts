@@ -6,28 +6,38 @@ import type { Misfit, ProbeTarget, Recognised } from "../driver.ts";
 import type { PowerStatus } from "../port.ts";
 import type { OutletAbout } from "./port.ts";
 
-/** One kind of plug or PDU: its keys in `lightsout.yaml`, how it is recognised, and its protocol. `drivers.ts` lists all of them. */
+/** One kind of outlet: its keys in `lightsout.yaml`, and its protocol. `drivers.ts` lists all of them. */
 export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   /** The kind's name in messages. */
   readonly name: string;
-  readonly port: number;
+  /** Absent if Lightsout does not connect to the device itself. */
+  readonly port?: number;
   /** The port with `tls`, for a kind that speaks plain HTTP unless `tls` is written. */
   readonly tlsPort?: number;
-  /** Another usual port, which `lightsout init` tries too. */
-  readonly otherPort?: number;
   /** The keys of `mains`, except `kind`. A key that is neither optional nor has a default must be given. */
   readonly keys: Keys;
   /** Finds values that are valid by themselves, but not for this kind. */
   misfits?(settings: OutletSettings<Keys>): readonly Misfit[];
   /** Names the outlet within its device, such as `outlet 5`. Empty for the first one of a plug. */
   which(settings: OutletSettings<Keys>): string;
+  /** Whether the settings already show that the outlet has no meter. */
+  isUnmetered?(settings: OutletSettings<Keys>): boolean;
+  /** Sends nothing before the first call. */
+  open(settings: OutletSettings<Keys>, options: RelayOptions, shared: Shared): Relay;
+}
+
+/** A kind of plug or PDU to which Lightsout connects itself, and which `lightsout init` can find. */
+export interface NativeOutletDriver<Keys extends NativeKeys = NativeKeys> extends OutletDriver<Keys> {
+  readonly port: number;
+  /** Another usual port, which `lightsout init` tries too. */
+  readonly otherPort?: number;
   /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
   probe(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
-  /** Sends nothing before the first call. */
   open(settings: OutletSettings<Keys> & { readonly port: number }, options: RelayOptions, shared: Shared): Relay;
 }
 
-type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "address" | "port" | "spacing">;
+type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "port" | "spacing">;
+type NativeKeys = OutletKeys & Pick<typeof device, "address">;
 
 /** One entry of a machine's `mains`, with the values of its pool and `defaults`. */
 export type OutletSettings<Keys extends OutletKeys> = Readonly<z.output<z.ZodObject<Keys>>>;
@@ -55,6 +65,8 @@ export interface Relay {
   watts(signal?: AbortSignal): Promise<number | undefined>;
   deviceId(signal?: AbortSignal): Promise<string | undefined>;
   about(signal?: AbortSignal): Promise<OutletAbout>;
+  /** Finds mistakes in the settings that loading the configuration cannot see. Needs no answer from the device. */
+  mistakes?(signal?: AbortSignal): Promise<readonly Misfit[]>;
 }
 
 /** What a plug or PDU reports without a login. */
@@ -70,7 +82,7 @@ export interface RecognisedOutlets extends Recognised {
 }
 
 /** Describes a driver. The types of its functions follow from its keys. */
-export const outletDriver = <Keys extends OutletKeys>(driver: OutletDriver<Keys>) => driver;
+export const outletDriver = <Keys extends NativeKeys>(driver: NativeOutletDriver<Keys>) => driver;
 
 /** Keys of every kind. */
 export const device = {

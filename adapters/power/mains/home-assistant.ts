@@ -44,6 +44,7 @@ export const homeAssistant = outletDriver({
     tls: verifiedTls,
   },
   which: ({ entity }) => entity,
+  isUnmetered: ({ meter }) => meter === undefined,
   // A request to the API without a token counts as a failed login, and can get this host banned. The manifest is public.
   async probe({ host, port, signal }) {
     const { json } = await createCaller({ target: host }, { address: host, port })({ operation: "probe", path: "/manifest.json", signal });

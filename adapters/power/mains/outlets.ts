@@ -1,6 +1,7 @@
 import { admit, type Clock, DeviceError, milliseconds, type Permit } from "#events";
 import { raceAbort } from "../../race-abort.ts";
 import { Secret } from "../../values.ts";
+import type { Misfit } from "../driver.ts";
 import { createGovernor, type Governor } from "../governor.ts";
 import type { Receipt } from "../port.ts";
 import { type OutletDriver, type Shared, wrongLogin } from "./driver.ts";
@@ -10,6 +11,8 @@ import type { Outlet, OutletAbout } from "./port.ts";
 export interface OpenOutlet extends Outlet {
   /** Sends several requests, all of them reads. */
   about(signal?: AbortSignal): Promise<OutletAbout>;
+  /** Mistakes in its settings that loading the configuration cannot see. */
+  mistakes(signal?: AbortSignal): Promise<readonly Misfit[]>;
 }
 
 /** One user and secret at one device. */
@@ -37,8 +40,9 @@ export function createOutlets(options: {
   const { clock, timeoutMs } = options;
   const devices = new Map<string, Device>();
   return (machine, settings) => {
-    const where = deviceOf(settings);
-    const key = `${settings.address} ${outletPort(settings)}`;
+    const program = "program" in settings ? settings.program : "";
+    const where = deviceOf(settings) || program;
+    const key = `${settings.address ?? program} ${outletPort(settings)}`;
     const spacingMs = settings.spacing === undefined ? 0 : milliseconds(settings.spacing);
     const device = devices.get(key) ?? { governor: createGovernor({ machine: where, clock, spacingMs }), logins: new Map() };
     devices.set(key, device);
@@ -133,6 +137,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
     watts: read("read power draw", relay.watts),
     deviceId: read("read id", relay.deviceId),
     about: read("read settings", relay.about),
+    mistakes: async (signal) => (await relay.mistakes?.(signal)) ?? [],
     on: (permit) => act("on", permit),
     off: (permit) => act("off", permit),
   };

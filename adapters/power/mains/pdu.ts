@@ -46,6 +46,7 @@ const pduDriver = (mib: Mib) =>
       ];
     },
     which: ({ outlet }) => `outlet ${outlet}`,
+    isUnmetered: () => mib.watts === undefined,
     // Every OID of a maker begins with 1.3.6.1.4.1 and its number.
     probe: async (at) => ((await isMadeBy(Number(mib.serial.split(".")[6]), at)) ? { version: "over SNMP", locked: true } : undefined),
     open({ address, auth = "sha", community, outlet, password, port, privacy, user }, options) {

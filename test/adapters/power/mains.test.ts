@@ -4,8 +4,8 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { OutletDriver } from "#adapters/power/mains/driver.ts";
-import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
+import type { NativeOutletDriver } from "#adapters/power/mains/driver.ts";
+import { type NativeOutletKind, nativeOutletDrivers, nativeOutletKinds } from "#adapters/power/mains/drivers.ts";
 import { createMeter } from "#adapters/power/meter.ts";
 import { createMemoryStore, createWorker, effectOf, systemClock, wattsKey } from "#events";
 import { createFakeWorld } from "#functions/testing/mod.ts";
@@ -16,7 +16,7 @@ import { createLabCertificate } from "#test/lab/kube-cert.ts";
 import type { OutletsOptions } from "#test/lab/outlets.ts";
 import { start } from "./outlets.ts";
 
-const devices: readonly (readonly [string, OutletKind, OutletsOptions?])[] = [
+const devices: readonly (readonly [string, NativeOutletKind, OutletsOptions?])[] = [
   ["Shelly, first generation", "shelly", { generation: 1 }],
   ["Shelly", "shelly"],
   ["Shelly over HTTPS", "shelly", { https: true }],
@@ -37,7 +37,7 @@ for (const [name, kind, options] of devices) {
 
   describe(`outlet with faults: ${name}`, () => {
     /** A PDU that loses an answer stays silent; a plug breaks the connection. */
-    const quick = { timeoutMs: outletDrivers[kind].port === 161 ? 250 : 5000 };
+    const quick = { timeoutMs: nativeOutletDrivers[kind].port === 161 ? 250 : 5000 };
 
     it("does not repeat an order whose answer is lost, and says that it may have happened", async () => {
       const { faults, open, orders } = await start(kind, options);
@@ -80,7 +80,7 @@ it("a machine with two supplies loses mains only when both outlets are off", asy
 });
 
 describe("a device that feeds 24 machines", () => {
-  const all = async (kind: OutletKind, options?: Parameters<typeof openOutlets>[1]) => {
+  const all = async (kind: NativeOutletKind, options?: Parameters<typeof openOutlets>[1]) => {
     const device = await start(kind, {}, Array.from({ length: 24 }));
     const entries = device.relays.map((_, index) => device.keys(index, secretReference));
     return { ...device, outlets: openOutlets(entries, options) };
@@ -153,8 +153,8 @@ it.each([
   ["homeassistant", {}, { locked: true }],
 ] as const)("recognises %s %o without a secret, and as nothing else", async (kind, options, expected) => {
   const { port } = await start(kind, options);
-  for (const each of outletKinds) {
-    const driver: OutletDriver = outletDrivers[each];
+  for (const each of nativeOutletKinds) {
+    const driver: NativeOutletDriver = nativeOutletDrivers[each];
     const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(60_000) }).catch(() => undefined);
     expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
   }

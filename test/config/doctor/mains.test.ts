@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import type { OutletKind } from "#adapters/power/mains/drivers.ts";
+import type { NativeOutletKind } from "#adapters/power/mains/drivers.ts";
 import { systemClock } from "#events";
 import { outletSecret, secretReference } from "#test/contracts/outlet.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
@@ -9,7 +9,11 @@ import { complaints, examine, one } from "./examined.ts";
 it("tells which outlets are open, switch by themselves, stay off, do not answer, or feed another machine", async () => {
   const names = ["good", "open", "german", "first", "idle", "cut", "half", "silent", "factory"];
   const { ask, rack, write } = await examine(names.map((name) => ({ name, bmc: "ipmi", model: "AS-4124GS-TNR" })));
-  const start = async (kind: OutletKind, hosts: readonly (Host | undefined)[], options: OutletsOptions = { password: outletSecret }) => {
+  const start = async (
+    kind: NativeOutletKind,
+    hosts: readonly (Host | undefined)[],
+    options: OutletsOptions = { password: outletSecret },
+  ) => {
     const device = await startOutlets(kind, hosts, options);
     onTestFinished(() => device.close());
     const mains = hosts.map((_, index) => device.keys(index, options.password && secretReference));

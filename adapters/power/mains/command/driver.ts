@@ -1,0 +1,109 @@
+import { createHash } from "node:crypto";
+import { basename } from "node:path";
+import { createSecrets, cut, DeviceError, type Effect, explain, harmless, type Permit } from "#events";
+import { createSlots } from "#events/runtime/context.ts";
+import { Secret } from "../../../values.ts";
+import type { PowerStatus } from "../../port.ts";
+import type { OutletDriver, Relay, RelayOptions } from "../driver.ts";
+import { keys, misfits, type Parameter, parametersOf, revealed, type Settings } from "./keys.ts";
+import { compareWithMetadata } from "./metadata.ts";
+import { type Ended, runProgram } from "./run.ts";
+
+/** An action has 20 seconds in all, and its permit stops the program then. */
+const defaultTimeoutMs = 20_000;
+/** Each reading may start Python. The limit is for the whole process, so that it also holds during a reload. */
+const readings = createSlots(8);
+
+/** A fence agent, or a script that speaks the same protocol. */
+export const command: OutletDriver<typeof keys> = {
+  name: "A command outlet",
+  keys,
+  misfits,
+  which({ address, options = {}, plug, program }) {
+    const outlet = plug === undefined ? [] : [`outlet ${plug.replace(/^0+(?=\d+$)/, "")}`];
+    if (address !== undefined) return outlet.join();
+    // Without an address and a plug, only the options tell outlets apart. JSON has no secrets.
+    const settings = JSON.stringify([program, Object.entries(options).toSorted()]);
+    return `${basename(program)} ${outlet[0] ?? createHash("sha256").update(settings).digest("hex").slice(0, 8)}`;
+  },
+  isUnmetered: () => true,
+  open,
+};
+
+function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: RelayOptions): Relay {
+  const { program } = settings;
+  const parameters = parametersOf(settings);
+  const lines = ["retry_on=0", ...parameters.map(({ name, value }) => `${name}=${revealed(value)}`)];
+
+  /** `action` is the first line, because an agent that does not get it reboots. */
+  const run = async (operation: string, action: string, more: readonly string[], signal: AbortSignal | undefined): Promise<Ended> => {
+    const about = { target, operation, effect: "none" } as const;
+    if (signal?.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about, `${program} was not started in time`);
+    const timeout = AbortSignal.timeout(timeoutMs);
+    const input = `${[`action=${action}`, ...more].join("\n")}\n`;
+    return await runProgram(program, input, signal ? AbortSignal.any([signal, timeout]) : timeout).catch((error: unknown) => {
+      throw new DeviceError("LO_BMC_UNREACHABLE", about, `${program} cannot be started: ${explain(error)}`, {
+        hint: "Check that Lightsout's user can run it, and that the interpreter in its first line is installed",
+      });
+    });
+  };
+
+  const failure = (operation: string, effect: Effect, ended: Ended, hint: string): DeviceError => {
+    const { status } = ended;
+    const how = status === "timeout" ? "timed out" : typeof status === "number" ? `exited with ${status}` : `was killed by ${status}`;
+    const message = [`${program} ${how}`, summaryOf(`${ended.stdout}\n${ended.stderr}`, parameters)].filter(Boolean).join(": ");
+    // Agents report a wrong password like a device that is down, so no failure counts as a rejected login.
+    return new DeviceError(status === "timeout" ? "LO_BMC_TIMEOUT" : "LO_BMC_REFUSED", { target, operation, effect }, message, { hint });
+  };
+
+  return {
+    async state(signal) {
+      const ended = await readings.with("std", () => run("read state", "status", lines, signal));
+      const status = statusIn(ended);
+      if (status) return status;
+      const hint =
+        'Check the device and the keys under mains. A script must print "Status: ON" and exit with 0, or "Status: OFF" and exit with 2';
+      throw failure("read state", "none", ended, hint);
+    },
+    async set(on: boolean, permit: Permit) {
+      const action = on ? "on" : "off";
+      // The program is started only after the gate. If it waited for its input and Lightsout died, it would get no action.
+      await permit.gate();
+      const ended = await run(`switch ${action}`, action, lines, permit.signal);
+      if (ended.status === 0) return summaryOf(ended.stdout, parameters) || "exit code 0";
+      throw failure(`switch ${action}`, "unknown", ended, "Check the device; it may have switched anyway");
+    },
+    watts: async () => undefined,
+    deviceId: async () => undefined,
+    about: async () => ({ timers: [] }),
+    async mistakes(signal) {
+      const { status, stdout } = await readings.with("std", () => run("read metadata", "metadata", [], signal));
+      return status === 0 ? await compareWithMetadata(stdout, parameters) : [];
+    },
+  };
+}
+
+/** The exit code and the output must agree, because Python and sh also exit with 2 if a script is missing or malformed. */
+function statusIn({ status, stdout }: Ended): PowerStatus | undefined {
+  const said = new Set(stdout.split("\n").flatMap((line) => (line.startsWith("Status:") ? line.trim() : [])));
+  if (said.size !== 1) return undefined;
+  if (status === 0 && said.has("Status: ON")) return { state: "on", raw: "Status: ON" };
+  return status === 2 && said.has("Status: OFF") ? { state: "off", raw: "Status: OFF" } : undefined;
+}
+
+/** The last lines of an output, without secrets. An agent repeats each line of its input that it does not know. */
+function summaryOf(output: string, parameters: readonly Parameter[]): string {
+  const secrets = parameters.flatMap(({ name, value }) => (value instanceof Secret ? [[name, value.reveal()] as const] : []));
+  let masked = createSecrets(Object.fromEntries(secrets)).mask(output);
+  // That skips short secrets, which communities often are.
+  for (const [, value] of secrets.toSorted(([, one], [, other]) => other.length - one.length))
+    masked = masked.replaceAll(value, "‹secret›");
+  // Agents log each error twice, once with the time.
+  const lines = masked.split("\n").map((line) => line.replace(/^[\d-]+ [\d:,]+ \w+: |^[A-Z]+:root:/, "").trim());
+  return harmless(
+    [...new Set(lines.filter(Boolean))]
+      .slice(-3)
+      .map((line) => cut(line, 160))
+      .join("; "),
+  );
+}
