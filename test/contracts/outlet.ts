@@ -14,6 +14,8 @@ export interface OutletRig {
   keys(index: number, secret: string): Readonly<Record<string, unknown>>;
   /** What it reports as its MAC address or serial number. */
   readonly id: string | undefined;
+  /** How long a request may take, for a slow program. */
+  readonly timeoutMs?: number;
   /** The orders that each outlet has got, oldest first. */
   orders(): readonly (readonly boolean[])[];
 }
@@ -43,7 +45,7 @@ export const showsSecret = (error: unknown): boolean => /s3cret|p4ss/.test(inspe
 export function outletContract(name: string, make: () => Promise<OutletRig>): void {
   const second = async (more: object = {}) => {
     const rig = await make();
-    return { ...rig, outlet: openOutlet({ ...rig.keys(1, secretReference), ...more }) };
+    return { ...rig, outlet: openOutlet({ ...rig.keys(1, secretReference), ...more }, { timeoutMs: rig.timeoutMs }) };
   };
 
   describe(`outlet contract: ${name}`, () => {
@@ -69,19 +71,19 @@ export function outletContract(name: string, make: () => Promise<OutletRig>): vo
     });
 
     it("fails for an outlet that the device does not have, and does not call it off", async () => {
-      const { keys, orders } = await make();
-      const outlet = openOutlet(keys(7, secretReference));
+      const { keys, orders, timeoutMs } = await make();
+      const outlet = openOutlet(keys(7, secretReference), { timeoutMs });
       expect(await failure(outlet.state())).toMatchObject({ code: "LO_BMC_REFUSED", hint: expect.stringContaining("Check") });
       expect(effectOf(await failure(outlet.off(mainsPermit("mains-off"))))).toBe("none");
       expect(orders()).toEqual([[], []]);
     });
 
     it("switches nothing with a wrong secret, and does not show it", async () => {
-      const { keys, orders } = await make();
+      const { keys, orders, timeoutMs } = await make();
       const entry = keys(1, secretReference);
       // A PDU ignores a wrong secret. Every other device answers, and needs time for that on a busy host.
       const isPdu = ["apc", "apc-rpdu", "raritan"].includes(entry.kind);
-      const outlet = openOutlet(entry, { secret: `${outletSecret}2`, ...(isPdu && { timeoutMs: 50 }) });
+      const outlet = openOutlet(entry, { secret: `${outletSecret}2`, timeoutMs: isPdu ? 50 : timeoutMs });
       const error = await failure(outlet.off(mainsPermit("mains-off")));
       expect([effectOf(error), showsSecret(error), orders()]).toEqual(["none", false, [[], []]]);
     });

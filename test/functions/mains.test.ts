@@ -9,7 +9,7 @@ import revival from "#functions/revive.ts";
 import { whyLapsed } from "#functions/rules/drill.ts";
 import { machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
 import { lastOf, startRig } from "./rig.ts";
-import { screenOf } from "./scaling/operator.ts";
+import { operatorOf, screenOf } from "./scaling/operator.ts";
 import { minutes } from "./scaling/site.ts";
 
 describe("a machine that has only a plug", () => {
@@ -27,6 +27,18 @@ describe("a machine that has only a plug", () => {
     const { box, lose, result, sent } = await startFed(pi, "drilled");
     expect(await result(await lose())).toMatch(/^ok/);
     expect([sent().filter((verb) => verb.startsWith("mains")), box.did.taint, serves(box)]).toEqual([["mains-off", "mains-on"], 1, true]);
+  });
+
+  test("without a meter, is recovered after its drill but not fenced, and promises no fencing", async () => {
+    const site = await startFed({ ...pi, mains: [{ kind: "command", name: "command pdu outlet 1", isUnmetered: true }] }, "drilled");
+    const { box, lose, result } = site;
+    outletOf(box).hasMeter = false;
+    const why = await operatorOf(site).why(machine);
+    expect([why.failover, why.ways]).toEqual([
+      undefined,
+      [expect.objectContaining({ proves: [], limits: [expect.stringContaining("no meter")] })],
+    ]);
+    expect([await result(await lose()), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 0, true]);
   });
 
   test("without a drill, asks before it is touched, keeps its storage, and asks a person to press its button if it does not start", async () => {

@@ -23,7 +23,7 @@ const words: Readonly<Record<string, HostAction>> = {
   "shutdown 1": "graceful-off",
 };
 
-const lanConf = (folder: string, port: number, uuid: string, kg: string, serialAt?: number) => `name "bmc1"
+const lanConf = (folder: string, port: number, uuid: string, kg: string, password: string, serialAt?: number) => `name "bmc1"
 set_working_mc 0x20
   startlan 1
     addr 127.0.0.1 ${port}
@@ -38,7 +38,7 @@ set_working_mc 0x20
   chassis_control "${folder}/chassis.sh bmc1"
   ${serialAt ? `sol "tcp:127.0.0.1:${serialAt}" 115200 nortscts` : ""}
   user 1 true  ""        "anon"    user     10 none md2 md5 straight
-  user 2 true  "admin"   "secret"  admin    10 none md2 md5 straight
+  user 2 true  "admin"   "${password}"  admin    10 none md2 md5 straight
   user 3 true  "oper"    "secret2" operator 10 none md2 md5 straight
 `;
 
@@ -76,19 +76,28 @@ export interface IpmiSim extends IpmiPeer {
  * Starts `program` in a new folder and waits until it answers.
  *
  * @param options.kg its second key, where it shall have one
+ * @param options.password of the user admin
  * @param options.serialAt the TCP port that stands for its machine's serial port
  * @param options.chassis its machine, as a shell script; default one that keeps a file
  */
 export async function startIpmiSim(
   program: string,
-  options: { kg?: string; port?: number; serialAt?: number; uuid?: string; serial?: string; chassis?: (folder: string) => string } = {},
+  options: {
+    kg?: string;
+    password?: string;
+    port?: number;
+    serialAt?: number;
+    uuid?: string;
+    serial?: string;
+    chassis?: (folder: string) => string;
+  } = {},
 ): Promise<IpmiSim> {
-  const { kg = "", uuid = uuids[0] ?? "", serial = "SN-m1", chassis = fileMachine } = options;
+  const { kg = "", password = "secret", uuid = uuids[0] ?? "", serial = "SN-m1", chassis = fileMachine } = options;
   const folder = mkdtempSync(join(tmpdir(), "ipmi-sim-"));
   const file = (name: string) => join(folder, name);
   const port = options.port ?? (await freePort());
   mkdirSync(file("state"));
-  writeFileSync(file("lan.conf"), lanConf(folder, port, uuid, kg, options.serialAt));
+  writeFileSync(file("lan.conf"), lanConf(folder, port, uuid, kg, password, options.serialAt));
   writeFileSync(file("sim.emu"), emulator(folder));
   writeFileSync(file("chassis.sh"), chassis(folder), { mode: 0o755 });
   const fru = Buffer.alloc(256);

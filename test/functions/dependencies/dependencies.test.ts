@@ -31,6 +31,12 @@ test.for([
   ["an outlet service behind a NodePort", withA({ mains: outletAt("192.0.2.2", 30_123) }), ["outlet-port-30123 normal"]],
   ["an outlet service behind an ingress", withA({ mains: outletAt("2001:db8:0::200") }), ["outlet-ingress.network normal"]],
   ["an outlet service on Lightsout's host", withA({ mains: outletAt("127.0.0.1") }), []],
+  [
+    "a fence agent's server on another Node",
+    withA({ mains: { kind: "command", program: "/bin/sh", address: "192.0.2.2" } }),
+    ["outlet-b news"],
+  ],
+  ["a script without an address", withA({ mains: { kind: "command", program: "/bin/sh" } }), []],
   ["a BMC behind an ingress", withA({ bmc: bmcAt("inside.test") }), ["bmc-ingress.network normal"]],
   ["a BMC that shares its machine's address", withA({ bmc: bmcAt("192.0.2.1") }), []],
   ["the only chat", { people: { kim: inside } }, ["chat-ingress.network normal"]],

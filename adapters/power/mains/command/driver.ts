@@ -35,6 +35,9 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
   const parameters = parametersOf(settings);
   const lines = ["retry_on=0", ...parameters.map(({ name, value }) => `${name}=${revealed(value)}`)];
 
+  /** Outlets whose last reading failed have their own slots, so that dead devices do not delay the others. */
+  let pool: "failing" | undefined;
+
   /** `action` is the first line, because an agent that does not get it reboots. */
   const run = async (operation: string, action: string, more: readonly string[], signal: AbortSignal | undefined): Promise<Ended> => {
     const about = { target, operation, effect: "none" } as const;
@@ -58,8 +61,9 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
 
   return {
     async state(signal) {
-      const ended = await readings.with("std", () => run("read state", "status", lines, signal));
+      const ended = await readings.with("std", () => run("read state", "status", lines, signal), pool);
       const status = statusIn(ended);
+      pool = status ? undefined : "failing";
       if (status) return status;
       const hint =
         'Check the device and the keys under mains. A script must print "Status: ON" and exit with 0, or "Status: OFF" and exit with 2';
