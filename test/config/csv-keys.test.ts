@@ -32,7 +32,7 @@ const documented = Array.from(table.matchAll(/^\| `([^`]+)`/gm), ([, key = ""]) 
 
 test("every documented key of a machine is read from a column, or is reported by its name", () => {
   expect(documented).toEqual(expect.arrayContaining(["firmware.bios.version", "gpuFaults.upTo", "checks.mine.job"]));
-  const maps = ["firmware.settings.Boot Mode", "talos.labels.zone", "talos.taints.gpu"];
+  const maps = ["firmware.settings.Boot Mode", "talos.labels.zone", "talos.taints.gpu", "mains.options.lanplus"];
   for (const key of [...documented.filter((one) => one !== "name"), ...maps]) {
     const csv = `name,${key}\nelk,x1\n`;
     const isSection = /\.meta\b/.test(key) || [...documented, ...maps].some((other) => other.startsWith(`${key}.`));

@@ -206,9 +206,9 @@ function tighterLimits(old: Solid, next: Solid): string[] {
   });
 }
 
-/** Whether both patterns are lists of words, such as `^([aA]|[bB])$`, and the new one has every old word. */
+/** Whether both patterns are lists of words, such as `^([aA]|[bB][ _-]?[cC])$`, and the new one has every old word. */
 function keepsChoices(old: string, next: string): boolean {
-  const [before, after] = [old, next].map((pattern) => /^\^\(([\w[\]|-]+)\)\$$/.exec(pattern)?.[1]?.split("|"));
+  const [before, after] = [old, next].map((pattern) => /^\^\(((?:[\w[\]|-]|\[ _-\]\?)+)\)\$$/.exec(pattern)?.[1]?.split("|"));
   return before?.every((word) => after?.includes(word)) ?? false;
 }
 
