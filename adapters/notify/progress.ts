@@ -110,8 +110,7 @@ export async function readEnding(matter: Notification, { operator, placeOf }: No
   const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
   const isBack = isOk && rows.length > 0 && rows.every(isInService);
   if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
-  const text = summary
-    ? `${summary.function} for ${summary.key} has ended: ${summary.reason}`
-    : `No longer needs attention: ${matter.text}`;
+  const says = summary && ((await operator.story?.(summary))?.says ?? `${summary.function} for ${summary.key}: ${summary.reason}`);
+  const text = says ? `${says.replace(/\.$/, "")}.` : `No longer needs attention: ${matter.text}`;
   return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };
 }

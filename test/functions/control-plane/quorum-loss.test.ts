@@ -52,6 +52,7 @@ describe("by default", () => {
     await site.pass(10);
     expect(site.world.machine("cp-1").did).toMatchObject({ off: 1, on: 1, cordon: 0, taint: 0 });
     expect(await runsOf(site, "control-plane-lost")).toMatchObject([{ outcome: { status: "ok", result: "it was power-cycled" } }]);
+    expect(site.phones.of("kim").map(({ text }) => text)).toEqual(["The control plane was recovered.", "cp-1 is back in service."]);
     await expectAllWell(site);
   });
 
