@@ -227,7 +227,7 @@ export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
-export { type StepTitle, type StepTitles, stepTitle, type Titled, titledReason, withTitle } from "./step-titles.ts";
+export { longStepMs, type StepTitle, type StepTitles, stepTitle, type Titled, titledReason, withTitle } from "./step-titles.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, StoreSpace, Stream, Subject } from "./store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";

@@ -14,5 +14,5 @@ export { forEachConcurrently } from "./loops.ts";
 export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
 export { shellWord } from "./shell-word.ts";
-export { powerOffMethods, titledReason } from "./step-titles.ts";
+export { longStepMs, powerOffMethods, titledReason } from "./step-titles.ts";
 export { fullVersion } from "./versions.ts";

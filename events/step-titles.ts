@@ -3,11 +3,14 @@ import type { Entry, Fact } from "./journal.ts";
 /** How a step is shown. Journals store only the step's name, so a title can change with any release. */
 export interface StepTitle {
   readonly title: string;
-  /** The step is hidden by default while it succeeds and changes no machine. */
+  /** The step is hidden by default while it succeeds quickly and changes no machine. */
   readonly bookkeeping?: true;
   /** The step's result is internal data, and is hidden by default. */
   readonly rawResult?: true;
 }
+
+/** A step that takes this long is shown even if it is bookkeeping, so that a run's steps account for its duration. */
+export const longStepMs = 10_000;
 
 /** Looks up the title of a stored step name. A step without a title is shown under its name, and is never hidden. */
 export type StepTitles = (step: string, journal?: readonly Entry[]) => StepTitle | undefined;

@@ -1,5 +1,5 @@
 import type { Fact, Titled } from "#events";
-import { powerOffMethods } from "#plain";
+import { longStepMs, powerOffMethods } from "#plain";
 
 /** Reduces the journal of one run to what an operator needs to read: usually one entry for each step, and no bookkeeping. */
 export interface Progress<Item> {
@@ -11,6 +11,8 @@ export interface Progress<Item> {
 const isStart = (entry: Fact): boolean => entry.is === "intent" || (entry.is === "waiting" && entry.reason === entry.step);
 const isSuccess = (entry: Fact): boolean => (entry.is === "done" && !entry.timedOut) || (entry.is === "outcome" && entry.result === "done");
 const stepOf = (entry: Fact | undefined): string | undefined => (entry && "step" in entry ? entry.step : undefined);
+/** Only the entries of a journal have a time. */
+const timeOf = (entry: Fact | undefined): number => (entry && "at" in entry ? Number(entry.at) : Number.NaN);
 
 /**
  * The start of a step is held back, and dropped if the step succeeds. Steps without a title are shown in full.
@@ -39,6 +41,7 @@ export function createProgress<Item extends Titled<Fact>>(show: (entry: Item) =>
     if (entry.is !== "done" || entry.timedOut || entry.title === undefined) return false;
     // The decision already ends an approval step.
     if (previous?.is === "decided" && previous.step === entry.step) return true;
+    if (timeOf(entry) - timeOf(previous) >= longStepMs) return false;
     return entry.bookkeeping === true && previous?.is !== "cleared" && shownStep !== entry.step;
   }
 

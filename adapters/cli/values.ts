@@ -71,7 +71,17 @@ function tableOf(records: readonly Record<string, unknown>[], indent: number): L
 /** More of a step's result than this is shown only on request. */
 const maxInline = 160;
 
-/** A step with its result: behind it if that is short, and beneath it if it has a table, or if `all` of a long one is wanted. */
+const maxFieldsInline = 3;
+const maxLines = 20;
+
+/** Whether a value has too many fields, or levels of fields, to be read in one line. */
+function isStructured(value: unknown): boolean {
+  if (!isRecord(value)) return isTable(value) && value.some(isStructured);
+  const fields = Object.values(value).filter((one) => !isEmpty(one));
+  return fields.length > maxFieldsInline || fields.some((one) => isRecord(one) || isTable(one));
+}
+
+/** A step with its result: behind it if that is simple, and beneath it if it is structured, or if `all` of a long one is wanted. */
 export function withValue(head: string, value: unknown, { all = false, indent }: { all?: boolean | undefined; indent: number }): Line[] {
   const [only, ...others] = isRecord(value) ? Object.entries(value) : [];
   // The step's name often says already what its one field is.
@@ -79,6 +89,11 @@ export function withValue(head: string, value: unknown, { all = false, indent }:
   if (text === "") return [head];
   const hasTable = [value, ...(isRecord(value) ? Object.values(value) : [])].some((one) => isTable(one) && one.length > 1);
   if (hasTable || (all && text.length > maxInline)) return [`${head}:`, ...valueLines(value, indent)];
+  if (isStructured(value)) {
+    const lines = valueLines(value, indent);
+    const isCut = !all && lines.length > maxLines;
+    return [`${head}:`, ...(isCut ? [...lines.slice(0, maxLines), `${" ".repeat(indent)}…`] : lines)];
+  }
   // Cut between words, so that no half of a time or a name is left.
   return [`${head}: ${text.length > maxInline ? cut(text, maxInline).replace(/ \S{0,40}…$/, " …") : text}`];
 }

@@ -57,14 +57,14 @@ export const installTitles: TitleTable = {
     "take a snapshot of etcd and verify it": "Take and verify an etcd snapshot",
     "delete what the retention does not keep": "Delete expired snapshots",
     "wait until its power is gone": "Wait until the power is off",
-  },
-  withResult: {
-    "look at every machine": "Inspect the machines",
     "look at its disks": "Inspect the disks",
-    "list its disks": "List the disks",
     "look at what would be wiped": "List the data to be wiped",
     "look at the snapshot and at the control planes": "Inspect the snapshot and the control planes",
     "check the machine": "Check the machine",
+  },
+  withResult: {
+    "look at every machine": "Inspect the machines",
+    "list its disks": "List the disks",
   },
   bookkeeping: {
     "certify {name}: {name}": "Request the kubelet certificate of $1",

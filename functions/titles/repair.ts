@@ -21,8 +21,6 @@ export const repairTitles: TitleTable = {
     "set the GPU aside": "Take the GPU out of service",
     "write the report for the vendor": "Write the vendor report",
     "remove the label": "Remove NVSentinel's label",
-  },
-  withResult: {
     "find its open faults": "List the open faults",
   },
   bookkeeping: {

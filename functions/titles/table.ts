@@ -7,9 +7,9 @@ type Titles = Readonly<Record<string, string>>;
 export interface TitleTable {
   /** Steps that an operator would put in a runbook, and every step that changes a machine or its Node. */
   readonly shown: Titles;
-  /** Shown together with their result. */
+  /** Shown together with their result. Not for a result that the approval request after it puts into words. */
   readonly withResult?: Titles;
-  /** Hidden, unless they fail, wait, ask for approval or complete a pending cleanup. */
+  /** Hidden, unless they fail, wait, take long, ask for approval or complete a pending cleanup. */
   readonly bookkeeping: Titles;
   /** Another `{step}` with a prefix or suffix, shown or hidden like that step. */
   readonly variants?: Titles;

@@ -36,6 +36,8 @@ export const upgradeTitles: TitleTable = {
     "put it right again": "Approve correcting the drift again",
     "stop pods by a taint": "Approve a taint that evicts pods",
     "tell the drift of {name}": "Report the drift of $1",
+    "what it runs": "Read the running version",
+    "what the upgrade changes": "List the changes",
   },
   withResult: {
     "who is to be upgraded": "Plan the rollout",
@@ -44,8 +46,6 @@ export const upgradeTitles: TitleTable = {
     "see what differs": "Compare with the declared configuration",
     "compare {name}": "Check $1 for drift",
     "what it should run": "Read the target version",
-    "what it runs": "Read the running version",
-    "what the upgrade changes": "List the changes",
     "what is wrong with it": "Find the cause of the failure",
     "why it does not": "Find the cause of the failure",
     "read why its boot has failed": "Find the cause of the failed boot",

@@ -4,6 +4,7 @@ import {
   endingText,
   humanDuration,
   isDecidedByPerson,
+  longStepMs,
   noAnswer,
   openObligations,
   outcomeOfRun,
@@ -120,11 +121,11 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
   });
 }
 
-function isBookkeeping({ clears, entries }: Group): boolean {
+function isBookkeeping({ clears, entries, from }: Group): boolean {
   const isRoutine = (entry: OfStep): boolean =>
     entry.is === "waiting" ? entry.reason === entry.step : entry.is === "done" && !entry.timedOut;
   const last = entries.at(-1);
-  return last?.is === "done" && last.bookkeeping === true && !clears && entries.every(isRoutine);
+  return last?.is === "done" && last.bookkeeping === true && !clears && last.at - from < longStepMs && entries.every(isRoutine);
 }
 
 function kindOf({ clears, entries }: Group): StepLine["is"] {

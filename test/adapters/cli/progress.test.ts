@@ -28,6 +28,17 @@ test.for<[string, Titled<Fact>[], string]>([
   expect(shown.join(" ")).toBe(expected);
 });
 
+test.for([
+  [9_999, []],
+  [10_000, ["done"]],
+] as const)("a bookkeeping step that took %i ms shows %j", ([at, expected]) => {
+  const shown: string[] = [];
+  const progress = createProgress<Titled<Fact> & { at: number }>(({ is }) => shown.push(is));
+  progress.add({ ...waiting, at: 0 });
+  progress.add({ ...done, at });
+  expect(shown).toEqual(expected);
+});
+
 test("a live run shows a step while it is in progress only if it is slow", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { withBudgets } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
+import { detailsOf } from "#functions/operator/screen/run.ts";
+import { traitsById } from "#functions/rules/traits.ts";
 import { startSite } from "#test/functions/readiness/site.ts";
 
 async function start(options?: Parameters<typeof startSite>[0]) {
@@ -25,7 +27,8 @@ test("show hides the bookkeeping of a recovery, JSON keeps the stored names, and
   box.hang();
   await pass(10);
   const shown = await out("show w-1");
-  expect(shown).toMatch(/Cordon.*Power off \(forced\).*Power on.*Remove the out-of-service taint.*Wait until Ready.*Uncordon/s);
+  expect(shown).toMatch(/Cordon.*Power off \(forced\).*Power on.*Wait for the machine to boot.*Remove the out-of-service taint.*Uncordon/s);
+  expect(shown).toContain("Wait until Ready");
   expect(shown).not.toMatch(/boot id|cleanup|unschedulable/i);
   expect(await out("show w-1 --all")).toMatch(/Record the boot ID.*pending cleanup.*Cordon: unschedulable/s);
   const stored = { step: "note its boot id", title: "Record the boot ID", bookkeeping: true };
@@ -33,6 +36,17 @@ test("show hides the bookkeeping of a recovery, JSON keeps the stored names, and
   const why = await out("why w-1");
   expect(why).toMatch(/^w-1 stopped responding at [\d :-]+\. Power-cycled at [\d :-]+, Ready at [\d :-]+\. Down for 2m/);
   expect(why.match(/renewed its lease/g)).toHaveLength(1);
+});
+
+test("the dashboard's timeline of a recovery has the boot, and hides quick bookkeeping", async () => {
+  const { box, json, pass } = await start();
+  box.hang();
+  await pass(10);
+  const { journal, summary } = await json("show w-1");
+  const { steps } = detailsOf(summary, journal, "test", traitsById([]));
+  const titlesOf = (isHidden: boolean) => steps.flatMap(({ bookkeeping = false, title }) => (bookkeeping === isHidden ? title : []));
+  expect(titlesOf(false)).toContain("Wait for the machine to boot");
+  expect(titlesOf(true)).toContain("Record the boot ID");
 });
 
 test("observe mode says once what a recovery would do", async () => {
@@ -75,6 +89,19 @@ test("a site's steps keep their names and results, even with the name of a built
   await cli("emit ping machine=w-1");
   await pass(1);
   expect(await out("show w-1")).toMatch(steps);
+});
+
+test("a structured result is shown as lines of fields, and a simple one behind its step", async () => {
+  const spec = defineFunction({ id: "own", apiVersion: 2, on: defineMachineEvent("ping") }, async ({ step }) => {
+    await step.read("simple", () => ({ fans: 6, ok: true }));
+    await step.read("nested", () => ({ disk: { bay: 2, serial: "S1" } }));
+    await step.read("long", () => Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`fan${index}`, index])));
+  });
+  const { cli, out, pass } = await start({ own: withBudgets([spec], { guards: { budget: { perMachine: [], fleet: "4/24h" } } }) });
+  await cli("emit ping machine=w-1");
+  await pass(1);
+  expect(await out("show w-1")).toMatch(/simple: fans: 6; ok: yes.*nested:\s+disk\s+bay +2\s+serial +S1.*fan19 +19\s+…/s);
+  expect(await out("show w-1 --all")).toMatch(/fan29 +29/);
 });
 
 test("approve gives a guard's reason once, and lists the possible actions if the server has no list of steps", async () => {
