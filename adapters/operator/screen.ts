@@ -1,4 +1,4 @@
-import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict } from "#events";
+import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Trust, Verdict } from "#events";
 import type { CapacityView } from "./capacity.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { MachineVersions } from "./machines.ts";
@@ -73,6 +73,10 @@ export interface Tile {
   readonly trouble?: string | undefined;
   /** It has a BMC, and has never passed a drill. */
   readonly undrilled?: true | undefined;
+  /** The trust level in force. */
+  readonly trust: Trust;
+  /** Its trust is set to `auto`, but is `ask` until it passes a drill. */
+  readonly trustLowered?: true | undefined;
   readonly readiness?: ReadinessState | undefined;
   /** Its Node is Ready, and it would not be recovered automatically, for whatever reason. */
   readonly servesUnprotected?: true | undefined;
@@ -193,7 +197,7 @@ export interface RunDetails extends RunLine {
 export interface StepLine {
   readonly name: string;
   readonly title?: string | undefined;
-  /** Hidden by default: it is bookkeeping, has succeeded and has changed no machine. */
+  /** Hidden by default: it is bookkeeping, has succeeded quickly and has changed no machine. */
   readonly bookkeeping?: true;
   readonly is: "act" | "look" | "wait" | "ask" | "fault";
   readonly from: number;

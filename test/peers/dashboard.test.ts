@@ -8,7 +8,7 @@ import { type Lab, startLab } from "#config/demo/lab.ts";
 import { renderProblem } from "#events";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
-import { scale, startScene } from "#test/e2e/lab.ts";
+import { scale, smallRack, startScene } from "#test/e2e/lab.ts";
 import { writeHistory } from "#test/functions/outages/history.ts";
 import { findChromium, startChromium } from "./chromium.ts";
 import { button, everyOrder, expectUsable, openPage, phone, sees, startLine } from "./dashboard.ts";
@@ -87,7 +87,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", () => {
     await page.getByText("Show the run").tap();
     await sees(page, "gpu was recovered");
     await sees(page, "operator-name: approved");
-    await sees(page, "Wait until Ready");
+    for (const step of ["Wait for the machine to boot", "Wait until Ready"]) await sees(page, step);
     expect(await page.getByText("Record the boot ID").count()).toBe(0);
     await page.getByText(/^Show \d+ bookkeeping steps$/).tap();
     await sees(page, "Record the boot ID");
@@ -118,7 +118,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", () => {
     await expectUsable(page);
     await page.keyboard.press("Escape");
     await page.locator("main").getByText("Audit log").click();
-    await sees(page, /admin-name hold-requested for gpu/);
+    await sees(page, /admin-name set a hold for gpu/);
     await expectUsable(page);
     await api("events", { type: "freeze-released", data: {} });
     await api("events", { type: "hold-released", data: { scope: "machine", name: "gpu" } });
@@ -253,6 +253,34 @@ describe.skipIf(!chromium)("the dashboard in Chromium", () => {
     await page.locator("li", { hasText: "etcd is full" }).getByText("Troubleshooting").click();
     await sees(page, "talosctl -n <address> etcd defrag");
     await expectUsable(page);
+  });
+
+  test("drift is not shown as a fault", async (context) => {
+    const { attention } = lab.lightsout.worker.runtime;
+    const what = "The BIOS of a differs";
+    await attention.raise(renderProblem({ kind: "firmware-drift", severity: "normal", what, machines: ["a"], commands: [] }));
+    context.onTestFinished(() => attention.end("firmware-drift"));
+    const page = await open("viewer");
+    expect(await page.locator("li", { hasText: what }).locator("svg").first().getAttribute("class")).toBe("i m-differs");
+  });
+
+  test("the list of machines has trust and recovery, and leads with an upgrade only if one is needed", async (context) => {
+    const log = { fact: () => undefined, note: () => undefined };
+    const more = { trust: "ask", pools: { worker: { talos: { version: "v1.13.10" } } } };
+    const site = await startLab({ log, scale, machines: smallRack("dell"), more });
+    context.onTestFinished(() => site.close());
+    const url = `${site.lightsout.url}/#/machines`;
+    const wide = await openPage(browser, url);
+    for (const name of ["ask", "asks first"]) await wide.getByRole("cell", { name, exact: true }).first().waitFor();
+    await expectUsable(wide);
+    const page = await openPage(browser, url, phone);
+    for (const text of ["Trust: ask", "Recovery: asks first"]) await sees(page, text);
+    const upgrades = page.getByRole("button", { name: /^Upgrade the pool/ });
+    expect(await upgrades.allInnerTexts()).toEqual(["Upgrade the pool worker"]);
+    await expectUsable(page);
+    await page.getByText("Upgrade a pool to another version").tap();
+    await button(page, "Upgrade the pool gpu").tap();
+    await sees(page, "Declared: Talos");
   });
 
   test("the API takes every order of the page with all its fields", async () => {

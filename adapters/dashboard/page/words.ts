@@ -21,13 +21,12 @@ export function watts(value: number | undefined): string {
   return value < 10_000 ? `${figure(value)} W` : `${figure(value / 1000, 1)} kW`;
 }
 
-/** A length of time, such as `1 min 52 s`. With `rough`, only its largest unit. */
+/** A length of time, such as `1m 52s`, as in the server's texts and in lightsout.yaml. With `rough`, only its largest unit. */
 export function span(ms: number, rough = false): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   const amounts = [seconds / 86_400, (seconds / 3600) % 24, (seconds / 60) % 60, seconds % 60].map(Math.floor);
-  const first = amounts.findIndex((amount) => amount > 0);
-  const parts = ["d", "h", "min", "s"].map((unit, index) => amounts[index] && `${amounts[index]}\u00a0${unit}`);
-  return first === -1 ? "0\u00a0s" : joined(parts.slice(first, first + (rough ? 1 : 2)), "\u00a0");
+  const parts = ["d", "h", "m", "s"].flatMap((unit, index) => (amounts[index] ? `${amounts[index]}${unit}` : []));
+  return parts.slice(0, rough ? 1 : 2).join("\u00a0") || "0s";
 }
 
 /** How long before the board's time something was. */

@@ -1,3 +1,4 @@
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { Board, Health, OperatorApi, QuestionCard, RunLine, Tile, Upcoming } from "#adapters/operator/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
@@ -6,6 +7,7 @@ import {
   createAttention,
   createPause,
   createRuns,
+  type Drill,
   type Entry,
   kindOfEntry,
   type RunSummary,
@@ -14,8 +16,10 @@ import {
   settingsOf,
 } from "#events";
 import type { Fleet } from "../../fleet/fleet.ts";
+import type { MachineFacts } from "../../fleet/status.ts";
 import { isFault } from "../../readiness/classify.ts";
 import { lastReadiness, servesUnprotected } from "../../readiness/survey.ts";
+import { whyLapsed } from "../../rules/drill.ts";
 import { inCommon } from "../../rules/storms.ts";
 import { type TraitsById, traitsById } from "../../rules/traits.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
@@ -87,6 +91,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const versionsOf = await readVersions(sources);
   const traitsOf = traitsById(sources.runtime.specs);
   const queue = await sources.operator.queued?.();
+  const { capacity, cluster } = sources.ports;
   const pause = createPause();
   const tiles: Tile[] = [];
   for (const member of fleet.members.values()) {
@@ -94,8 +99,11 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     const { machine } = member;
     const readiness = lastReadiness(sources.runtime, machine.name);
     const facts = factsOf(machine);
+    const { drill, trust = machine.trust } = settingsOf(machine, settings);
+    const isLowered = trust === "auto" && capacity.needsDrills && lacksDrill(facts, drill, !cluster.absent);
     const tile: Tile = {
-      ...tileOf(facts, member, settingsOf(machine, settings).drill !== undefined, versionsOf, traitsOf),
+      ...tileOf(facts, member, drill !== undefined, versionsOf, traitsOf),
+      ...(isLowered ? { trust: "ask", trustLowered: true } : { trust }),
       readiness: readiness?.state,
       servesUnprotected: (readiness && servesUnprotected({ facts, readiness })) || undefined,
       unprotected: (readiness && isFault(readiness)) || undefined,
@@ -106,6 +114,18 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     );
   }
   return tiles;
+}
+
+const judgedDrills = new WeakMap<Machine, { readonly drill: unknown; readonly identity: unknown; readonly isLacking: boolean }>();
+
+/** The picture keeps a record as the same object until it changes, so a drill is judged again only then. */
+function lacksDrill({ machine, power }: MachineFacts, drill: Drill | undefined, hasCluster: boolean): boolean {
+  const identity = power?.bmc?.identity;
+  const known = judgedDrills.get(machine);
+  if (known && known.drill === drill && known.identity === identity) return known.isLacking;
+  const isLacking = whyLapsed(machine, drill, identity, hasCluster) !== undefined;
+  judgedDrills.set(machine, { drill, identity, isLacking });
+  return isLacking;
 }
 
 /** Adds to the last run that switched each machine the order that reverses it. `runs` has the newest first. */

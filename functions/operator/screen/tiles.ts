@@ -12,7 +12,13 @@ import type { VersionsOf } from "../machine-versions.ts";
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);
 
 /** A machine as lists and maps show it. It holds no age, so it changes only when the machine does. */
-export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, versionsOf: VersionsOf, traitsOf: TraitsById): Tile {
+export function tileOf(
+  facts: MachineFacts,
+  member: Member,
+  drilled: boolean,
+  versionsOf: VersionsOf,
+  traitsOf: TraitsById,
+): Omit<Tile, "trust"> {
   const { load, node, run } = facts;
   const status = statusOf(facts);
   const versions = versionsOf(facts, status);

@@ -55,6 +55,22 @@ test("lists tell who ordered a run and why, and an upgrade that touched no machi
   });
 });
 
+test("a tile has the trust in force, as soon as it changes", async () => {
+  const site = await startSite({ machines: alike(3), scale: { idle: "10h" } });
+  Object.assign(site.ports.capacity, { needsDrills: true });
+  const screen = screenOf(site);
+  await site.say("trust-changed", { scope: "pool", name: "workers", trust: "auto" });
+  await site.say("trust-changed", { scope: "machine", name: "gpu-2", trust: "observe" });
+  const drill = await site.say("drill-requested", { machine: "gpu-3", now: true });
+  await site.answer(drill, true);
+  await site.ended(drill);
+  expect((await screen.board()).machines.map(({ trust, trustLowered }) => [trust, trustLowered])).toEqual([
+    ["ask", true],
+    ["observe", undefined],
+    ["auto", undefined],
+  ]);
+});
+
 test("a tile has the running and the declared versions, also while its machine sleeps", async () => {
   const site = await startSite({ machines: alike(3), scale: { idle: "10h" } });
   await site.clock.sleep(minutes);

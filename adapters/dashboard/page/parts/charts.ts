@@ -70,7 +70,7 @@ export function curve(series: Series, present: number | undefined, axis: Axis, u
   const area = parts.map(({ left, right, value }) => `M${left} ${height}V${y(value)}H${right}V${height}z`);
   const line = parts.map(({ left, right, value }, at) => `${parts[at - 1]?.right === left ? "L" : "M"}${left} ${y(value)}H${right}`);
   const label = `Between ${unit(Math.min(...values))} and ${unit(most)} since ${clock(axis.from)}`;
-  const note = `peak ${unit(most)}, sampled every 5 min`;
+  const note = `peak ${unit(most)}, sampled every 5m`;
   const body = html`<path class="area" d=${area.join("")} /><path class="curve" d=${line.join("")} />`;
   return html`<div class="graph"><span class="small faint">${note}</span>${plot(axis, height, label, body)}</div>`;
 }

@@ -32,7 +32,8 @@ const names = new Map(
   }),
 );
 
-const nameOf = (key: string): string =>
+/** The label of a field. */
+export const nameOf = (key: string): string =>
   names.get(key) ?? (/^[a-z]+([A-Z][a-z]+)*$/.test(key) ? capital(key.replace(/[A-Z]/g, " $&").toLowerCase()) : key);
 
 /** Shows all of a JSON value as text, lists, tables and named fields. A site's own function may put anything into a plan. */

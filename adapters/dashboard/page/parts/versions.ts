@@ -8,7 +8,8 @@ export const programs = [
   ["kubernetes", "Kubernetes"],
 ] as const;
 
-const differs = ({ declared, running }: RunningVersion): boolean => Boolean(running && declared && running !== declared);
+/** Whether both versions are known, and are not the same. */
+export const differs = ({ declared, running }: RunningVersion): boolean => Boolean(running && declared && running !== declared);
 
 /** Such as `v1.14.0, declared v1.13.9`. The declared version is named only where it is not the running one. */
 const versionText = ({ declared, running }: RunningVersion): string =>

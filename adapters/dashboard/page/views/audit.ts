@@ -2,11 +2,11 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 import type { AuditEntry, AuditPage } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
-import { tree } from "../parts/fields.ts";
+import { auditText } from "../parts/audit-words.ts";
+import { isEmpty, nameOf, tree } from "../parts/fields.ts";
 import { type Line, lineList } from "../parts/lines.ts";
 import { html, type Mark, problem, say, type View } from "../parts/marks.ts";
 import { toMachine, toRun } from "../route.ts";
-import { joined } from "../words.ts";
 
 /** Who did what: to one machine, or to all. */
 export function Audit({ machine }: { machine: string }): View {
@@ -23,13 +23,13 @@ function Page({ address, before, isFirst }: { address: string; before?: number; 
   const [isWanted, setWanted] = useState(false);
   if (!data) return problem(error) ?? html`<p class="empty">Loading…</p>`;
   const { entries, next } = data;
-  const isEmpty = entries.length === 0;
-  if (next === undefined) return isEmpty ? isFirst && html`<p class="empty">No entries.</p>` : lineList(entries.map(lineOf));
+  const isBlank = entries.length === 0;
+  if (next === undefined) return isBlank ? isFirst && html`<p class="empty">No entries.</p>` : lineList(entries.map(lineOf));
   const older =
-    isEmpty || isWanted
-      ? h(Page, { address, before: next, isFirst: isFirst && isEmpty })
+    isBlank || isWanted
+      ? h(Page, { address, before: next, isFirst: isFirst && isBlank })
       : html`<button onClick=${() => setWanted(true)}>Show older entries</button>`;
-  return [!isEmpty && lineList(entries.map(lineOf)), older];
+  return [!isBlank && lineList(entries.map(lineOf)), older];
 }
 
 const marks: Readonly<Record<AuditEntry["kind"], Mark>> = {
@@ -40,18 +40,27 @@ const marks: Readonly<Record<AuditEntry["kind"], Mark>> = {
   refusal: "refuse",
 };
 
-function lineOf({ at, data, door, kind, machine, seq, what, who }: AuditEntry): Line {
-  const { detail, digest: _, reason, run, status, ...rest } = data;
-  const others = Object.entries(rest).filter(([, value]) => value !== false && value !== machine);
-  const told = others.map(([key, value]) => (value === true ? key : html`${key}: ${tree(value)}`));
+/** The fields that have their own place in a line. The stored name of a step and the digest of a plan are only in an export. */
+const placed = ["approve", "detail", "digest", "reason", "run", "status", "step"];
+
+function lineOf(entry: AuditEntry): Line {
+  const { at, data, door, kind, machine, seq, who } = entry;
+  const { detail, reason, run, status } = data;
+  const isNews = ([key, value]: [string, unknown]) =>
+    !placed.includes(key) && value !== false && value !== machine && !isEmpty(value) && !(key === "scope" && value === "machine");
+  const field = ([key, value]: [string, unknown]) =>
+    key === "acts" && Array.isArray(value)
+      ? `Actions: ${value.join(", ").replaceAll("-", " ")}`
+      : html`${nameOf(key)}${value !== true && html`: ${tree(value)}`}`;
+  const told = Object.entries(data).filter(isNews).map(field);
   return {
     key: String(seq),
     at: Date.parse(at),
     is: marks[kind],
     subject: who,
-    what: joined([what, machine && `for ${machine}`, status && `(${status})`], " "),
+    what: auditText(entry),
     to: typeof run === "string" ? toRun(run) : undefined,
-    below: [reason, detail, ...told].filter(Boolean).map((part, index) => html`${index > 0 && "; "}${part}`),
+    below: [reason !== status && reason, detail, ...told].filter(Boolean).map((part, index) => html`${index > 0 && "; "}${part}`),
     more: door,
   };
 }

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
-import type { Board, MachineList, Tile } from "../../../operator/port.ts";
+import type { Board, MachineList, ReadinessState, Tile } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
 import { mayAct, refreshCount, tiles } from "../live.ts";
 import { hold, orders, poolOrders } from "../orders.ts";
@@ -9,7 +9,7 @@ import { html, lampLegend, lamps, mark, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn } from "../parts/preview.ts";
 import { FleetMap, maxBlocks, stateNames, stateText } from "../parts/rack.ts";
-import { programs, tally, versionMark } from "../parts/versions.ts";
+import { differs, programs, tally, versionMark } from "../parts/versions.ts";
 import { route, setQuery, toMachine } from "../route.ts";
 import { figure, joined, readable, watts } from "../words.ts";
 import { noMachines, sayState } from "./now.ts";
@@ -17,9 +17,9 @@ import { noMachines, sayState } from "./now.ts";
 const states = Object.keys(stateNames) as Tile["state"][];
 const pageSize = 50;
 
-/** Every word must occur. `pool:gpu`, `rack:a1`, `talos:v1.13.9` and `kubernetes:v1.36.1` must match exactly. */
-function matches({ id, model, pool, rack, says, system, trouble, versions, why }: Tile, text: string): boolean {
-  const places = [`pool:${pool}`, `rack:${rack}`, ...programs.map(([key]) => `${key}:${versions[key].running}`)];
+/** Every word must occur. `pool:gpu`, `rack:a1`, `trust:ask`, `talos:v1.13.9` and `kubernetes:v1.36.1` must match exactly. */
+function matches({ id, model, pool, rack, says, system, trouble, trust, versions, why }: Tile, text: string): boolean {
+  const places = [`pool:${pool}`, `rack:${rack}`, `trust:${trust}`, ...programs.map(([key]) => `${key}:${versions[key].running}`)];
   const runs = programs.map(([key, name]) => versions[key].running && `${name} ${versions[key].running}`);
   const all = joined([id, pool, rack, trouble, says, why, model, system, ...runs, versions.drift], " ").toLowerCase();
   return places.includes(text) || text.split(/\s+/).every((word) => places.includes(word) || all.includes(word.toLowerCase()));
@@ -38,17 +38,20 @@ export function Fleet({ board }: { board: Board }): View {
     const rows = found.filter((tile) => isIn(tile, state)).toSorted((a, b) => states.indexOf(a.state) - states.indexOf(b.state));
     return { found, rows, shown: new Set(rows) };
   }, [machines, text, state, about, entry]);
-  const columns = useMemo(() => allColumns.filter(({ has }) => machines.some(has)), [machines]);
+  const columns = useMemo(() => columnsOf(machines), [machines]);
   if (machines.length === 0) return noMachines;
   const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to pending approvals</a>`;
+  const ofGroup = found.length > 0 && groupOrders(text);
+  const [needed, optional] = ofGroup || !mayAct.value ? [] : poolUpgrades(found);
   return html`<div class="fleet">
     ${sayState(board, "", answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
     ${about && html`<p class="bar quiet">${entry?.what ?? "This problem is resolved."} ${clearFilter}</p>`}
-    ${found.length > 0 && (groupOrders(text) ?? poolUpgrades(found))}
+    ${ofGroup}${needed}
     ${versionCounts(found)}
     ${machines.length > maxBlocks && h(FleetMap, { machines, shown })}
     ${h(Table, { rows, text, columns })}
+    ${optional && html`<details class="small"><summary>Upgrade a pool to another version</summary>${optional}</details>`}
   </div>`;
 }
 
@@ -82,11 +85,14 @@ function groupOrders(text: string): View {
   return html`<p class="bar">The whole ${scope} ${name}: ${buttons}</p>`;
 }
 
-/** A button for each pool that has machines with a declared Talos. */
-function poolUpgrades(found: readonly Tile[]): View {
-  const pools = [...new Set(found.flatMap(({ pool, versions }) => (versions.talos.declared ? pool : [])))].slice(0, 12);
-  const buttons = pools.map((pool) => orderButton(poolOrders.upgrade, [pool], "btn-soft", `Upgrade the pool ${pool}`));
-  return mayAct.value && pools.length > 0 && html`<p class="bar">${buttons}</p>`;
+/** The buttons for the pools in which a machine does not run its declared Talos, and those for the other pools that declare one. */
+function poolUpgrades(found: readonly Tile[]): [needed: View, optional: View] {
+  const poolsWith = (test: (talos: Tile["versions"]["talos"]) => unknown) =>
+    new Set(found.flatMap(({ pool, versions }) => (test(versions.talos) ? pool : [])));
+  const button = (pool: string) => orderButton(poolOrders.upgrade, [pool], "btn-soft", `Upgrade the pool ${pool}`);
+  const bar = (pools: ReadonlySet<string>) => pools.size > 0 && html`<p class="bar">${[...pools].slice(0, 12).map(button)}</p>`;
+  const needed = poolsWith(differs);
+  return [bar(needed), bar(poolsWith(({ declared }) => declared).difference(needed))];
 }
 
 function Table({ columns, rows, text }: { rows: readonly Tile[]; text: string; columns: readonly Column[] }): View {
@@ -130,6 +136,8 @@ interface Column {
   /** A column is left out if no machine has a value for it. */
   has(tile: Tile): unknown;
   cell(tile: Tile): View;
+  /** A narrow screen has no room for the column, and shows this below the status. */
+  short?(tile: Tile): View;
 }
 
 const gpuCell = ({ missing, of, used }: NonNullable<Tile["gpus"]>) =>
@@ -138,30 +146,54 @@ const gpuCell = ({ missing, of, used }: NonNullable<Tile["gpus"]>) =>
 const versionCell = ({ versions }: Tile, key: (typeof programs)[number][0]) =>
   html`${versionMark(versions[key])}${versions.lastKnown && versions[key].running && html`<span class="faint"> (last known)</span>`}`;
 
-const allColumns: readonly Column[] = [
+const trustCell = ({ trust, trustLowered }: Tile): string => (trustLowered ? `${trust} (needs a drill)` : trust);
+
+const recoveryWords: Readonly<Record<ReadinessState, string>> = {
+  recover: "automatic",
+  ask: "asks first",
+  observe: "only observed",
+  blocked: "blocked",
+  unknown: "unknown",
+};
+
+/** What Lightsout would do if the machine hung now. One that is off cannot hang. */
+const recoveryCell = ({ readiness, state }: Tile): string | undefined =>
+  readiness && state !== "asleep" && state !== "off" ? recoveryWords[readiness] : undefined;
+
+/** A version that all machines run is named above the table, so a narrow row repeats it only if another one is declared. */
+function versionColumn([key, head]: (typeof programs)[number], machines: readonly Tile[]): Column {
+  const isMixed = tally(machines, ({ versions }) => versions[key].running).length > 1;
+  return {
+    head,
+    has: ({ versions }) => versions[key].running ?? versions[key].declared,
+    cell: (tile) => versionCell(tile, key),
+    short: (tile) => tile.versions[key].running && (isMixed || differs(tile.versions[key])) && versionCell(tile, key),
+  };
+}
+
+const columnsOf = (machines: readonly Tile[]): Column[] => allColumns(machines).filter(({ has }) => machines.some(has));
+
+const allColumns = (machines: readonly Tile[]): Column[] => [
+  { head: "Trust", has: () => true, cell: trustCell, short: trustCell },
+  { head: "Recovery", has: ({ readiness }) => readiness, cell: (tile) => recoveryCell(tile) ?? "–", short: recoveryCell },
   { head: "GPUs", has: ({ gpus }) => gpus, cell: ({ gpus }) => gpus && gpuCell(gpus) },
   { head: "Pool", has: () => true, cell: ({ pool }) => placeLink("pool", pool) },
   { head: "Rack", has: ({ rack }) => rack, cell: ({ rack }) => placeLink("rack", rack) },
   { head: "System", has: ({ system }) => system, cell: ({ system }) => system },
-  ...programs.map(
-    ([key, head]): Column => ({
-      head,
-      has: ({ versions }) => versions[key].running ?? versions[key].declared,
-      cell: (tile) => versionCell(tile, key),
-    }),
-  ),
+  ...programs.map((program) => versionColumn(program, machines)),
   { head: "Power", has: (tile) => tile.watts !== undefined, cell: (tile) => watts(tile.watts) || "–" },
 ];
 
-/** A narrow screen has no columns for the versions, so they stand below the status. */
-const shortVersions = (tile: Tile) =>
-  programs.map(([key, name]) => tile.versions[key].running && html`<p class="small faint">${name} ${versionCell(tile, key)}</p>`);
+function shortLine(tile: Tile, { head, short }: Column): View {
+  const value = short?.(tile);
+  return value && html`<p class="small faint">${head}: ${value}</p>`;
+}
 
 const row = (tile: Tile, columns: readonly Column[], isPicked: boolean, toggle: (event: MouseEvent) => void) =>
   html`<tr key=${tile.id} class=${isPicked ? "on" : ""}>
     <td>${checkbox(`Select ${tile.id}`, isPicked, toggle)}</td>
     <td><a class="row" data-row href=${toMachine(tile.id)}>${mark(tile.state)}<b>${tile.id}</b></a></td>
-    <td><p class="summary" title=${tile.why && readable(tile.why)}>${joined([stateText(tile), tile.why], ": ")}</p><div class="short">${shortVersions(tile)}</div></td>
+    <td><p class="summary" title=${tile.why && readable(tile.why)}>${joined([stateText(tile), tile.why], ": ")}</p><div class="short">${columns.map((column) => shortLine(tile, column))}</div></td>
     <td>${lamps(tile.lamps)}</td>
     ${columns.map(({ cell }) => html`<td>${cell(tile)}</td>`)}
   </tr>`;
