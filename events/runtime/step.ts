@@ -238,8 +238,9 @@ export interface Step {
    */
   emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
   /**
-   * Records why the run ended, for example `needless` if there was nothing to do. Call it after the last step. With `result`, it also
-   * says what a successful run changed or found, and the run's `reason` stays `ok`.
+   * Records why the run ended, as the `code` of its outcome: `needless` if there was nothing to do, or a failure such as `not-booted` or
+   * `check-failed`. Call it after the last step. The text `result` says what a successful run changed or found, and the run's `reason`
+   * stays `ok`.
    * @example
    * if (result === "already") step.endsAs("needless");
    */
