@@ -185,7 +185,7 @@ export function createMonitor(
       return performance.now() - work.overdueAt >= realGraceMs;
     });
     for (const work of hung) {
-      const error = new LightsoutError("LO_CONTROLLER_HUNG", `no progress for over ${isStopping ? 1 : work.limit} min (${work.key})`);
+      const error = new LightsoutError("LO_CONTROLLER_HUNG", `no progress for over ${isStopping ? 1 : work.limit}m (${work.key})`);
       record(work.key, error, true);
       work.reject(error);
       end(work);

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { explain, LightsoutError } from "#events";
+import { explain, humanDuration, LightsoutError } from "#events";
 
 /** Environment variables that the program gets, to find programs and files and to reach the network. All others may contain secrets. */
 const passed = ["PATH", "HOME", "LANG", "TMPDIR", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"];
@@ -40,7 +40,7 @@ export async function runCommand(
       child.once("error", (error) => resolve(`cannot be started: ${explain(error)}`));
       child.once("close", (code, killed) => resolve(code === 0 ? "" : code === null ? `was killed by ${killed}` : `exited with ${code}`));
     });
-    if (late.aborted) throw failed(program, `timed out after ${Math.round(timeoutMs / 1000)} s`, output);
+    if (late.aborted) throw failed(program, `timed out after ${humanDuration(timeoutMs)}`, output);
     signal?.throwIfAborted();
     if (how !== "") throw failed(program, how, output);
   } finally {

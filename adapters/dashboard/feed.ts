@@ -1,5 +1,5 @@
 import { gzipSync } from "node:zlib";
-import { type Clock, explain, type Stop } from "#events";
+import { type Clock, explain, humanDuration, type Stop } from "#events";
 import { ProblemError } from "../http/problem.ts";
 import { withDeadline } from "../http/time.ts";
 import type { Board, ScreenApi } from "../operator/port.ts";
@@ -81,7 +81,11 @@ function createReader(screen: Pick<ScreenApi, "board" | "now">, clock: Clock): (
       // A late board is kept too, or a store that is always slow would never show one.
       return keep(await withDeadline(clock, timeoutMs, reading, keep));
     } catch (error) {
-      return { now: screen.now(), ...last, stale: error instanceof ProblemError ? `no answer in ${timeoutMs / 1000} s` : explain(error) };
+      return {
+        now: screen.now(),
+        ...last,
+        stale: error instanceof ProblemError ? `no answer in ${humanDuration(timeoutMs)}` : explain(error),
+      };
     }
   };
 }

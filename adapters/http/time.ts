@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Clock } from "#events";
-import { type Duration, isDuration } from "#events";
+import { type Duration, humanDuration, isDuration } from "#events";
 import { ProblemError } from "./problem.ts";
 
 const message = 'must be a duration such as "90s", "5m" or "2h"';
@@ -30,7 +30,7 @@ export async function withDeadline<Result>(
   const over = new AbortController();
   const alarm = clock.sleep(ms, over.signal).then(() => {
     work.then(discard, () => undefined);
-    throw new ProblemError(503, "LO_HTTP_TIMEOUT", `Timed out after ${ms} ms; the request may still take effect`, {
+    throw new ProblemError(503, "LO_HTTP_TIMEOUT", `Timed out after ${humanDuration(ms)}; the request may still take effect`, {
       hint: "Check GET /v1/runs before you send it again, or send it again with the same id",
     });
   });

@@ -1,4 +1,4 @@
-import { DeviceError } from "#events";
+import { DeviceError, humanDuration } from "#events";
 import { withLowPriority } from "./governor.ts";
 import type { Power, SelfDescribing } from "./port.ts";
 
@@ -29,7 +29,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
       const over = new AbortController();
       const late = () =>
         over.abort(
-          new DeviceError("LO_BMC_TIMEOUT", about, `no result within ${withinMs / 1000} s`, {
+          new DeviceError("LO_BMC_TIMEOUT", about, `no result within ${humanDuration(withinMs)}`, {
             hint: "Check the BMC and the network to it; restart the BMC if it stays slow",
           }),
         );

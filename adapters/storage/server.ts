@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { Agent, type buildConnector } from "undici";
 import { z } from "zod";
-import { type Clock, DeviceError, explain, LightsoutError } from "#events";
+import { type Clock, DeviceError, explain, humanDuration, LightsoutError } from "#events";
 import { raceAbort } from "../race-abort.ts";
 
 /** How to reach the server of a storage gate. */
@@ -41,7 +41,7 @@ export async function readFrom<Result>({ clock, connect, name }: GateServer, rea
       }),
   });
   clock.sleep(timeoutMs, over.signal).then(
-    () => over.abort(new Error(`no answer within ${timeoutMs / 1000} s`)),
+    () => over.abort(new Error(`no answer within ${humanDuration(timeoutMs)}`)),
     () => undefined,
   );
   try {

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { cut, explain, harmless, LightsoutError } from "#events";
+import { cut, explain, harmless, humanDuration, LightsoutError } from "#events";
 import type { Ups, UpsReading } from "./port.ts";
 
 /** A large UPS lists a few hundred variables. */
@@ -39,7 +39,7 @@ export function createNut(options: { name: string; server: string; port: number;
       try {
         return readingOf(await list(signal ? AbortSignal.any([signal, late]) : late));
       } catch (cause) {
-        const seen = late.aborted ? `no answer in ${timeoutMs} ms` : cause instanceof Error ? cause.message : explain(cause);
+        const seen = late.aborted ? `no answer in ${humanDuration(timeoutMs)}` : cause instanceof Error ? cause.message : explain(cause);
         const hint = Object.hasOwn(hints, seen) ? hints[seen] : undefined;
         throw new LightsoutError("LO_UPS", `UPS ${name} at ${server}:${port} cannot be read: ${seen}`, {
           hint: hint ?? "Check that upsd is running there, and that LISTEN in upsd.conf includes this address",

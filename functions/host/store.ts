@@ -1,4 +1,4 @@
-import { type Controller, explain, type LocalProblem, lightsout, type RuntimeContext, withinOr } from "#events";
+import { type Controller, explain, humanDuration, type LocalProblem, lightsout, type RuntimeContext, withinOr } from "#events";
 
 const timeoutMs = 20_000;
 
@@ -35,7 +35,8 @@ export function storeController(
     async reconcile(): Promise<void> {
       const checked = check().catch((error: unknown) => cannotWrite(explain(error)));
       current =
-        (await withinOr(clock, timeoutMs, checked, undefined)) ?? cannotWrite(`The store did not answer within ${timeoutMs / 1000} s`);
+        (await withinOr(clock, timeoutMs, checked, undefined)) ??
+        cannotWrite(`The store did not answer within ${humanDuration(timeoutMs)}`);
     },
   };
 }

@@ -13,6 +13,7 @@ import {
   type DeviceErrorCode,
   type EventStore,
   forEachConcurrently,
+  humanDuration,
   isPowerStale,
   memoize,
   type PowerFailure,
@@ -277,7 +278,7 @@ async function inTime<Answer>(
   const over = new AbortController();
   const waiting = Promise.withResolvers<never>();
   const timer = setTimeout(() => {
-    const late = new DeviceError(code, { target, operation, effect: "none" }, `no answer in ${patienceMs / 1000} s`);
+    const late = new DeviceError(code, { target, operation, effect: "none" }, `no answer in ${humanDuration(patienceMs)}`);
     over.abort(late);
     waiting.reject(late);
   }, patienceMs);

@@ -1,5 +1,16 @@
 import { type OperatorApi, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
-import { type AttentionEntry, type Clock, controllerHealth, createRuns, explain, isBroken, listed, mapInSlices, withinOr } from "#events";
+import {
+  type AttentionEntry,
+  type Clock,
+  controllerHealth,
+  createRuns,
+  explain,
+  humanDuration,
+  isBroken,
+  listed,
+  mapInSlices,
+  withinOr,
+} from "#events";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
 import { isFault, readinessFor } from "./classify.ts";
@@ -93,7 +104,7 @@ async function attempt<Value>(clock: Clock, timeoutMs: number, reading: Promise<
     (value): Attempted<Value> => ({ value }),
     (error: unknown) => ({ error: explain(error) }),
   );
-  return (await withinOr(clock, timeoutMs, settled, undefined)) ?? { error: `no answer in ${timeoutMs / 1000} s` };
+  return (await withinOr(clock, timeoutMs, settled, undefined)) ?? { error: `no answer in ${humanDuration(timeoutMs)}` };
 }
 
 type Service = Exclude<keyof SiteStatus["machines"], "total">;

@@ -1,5 +1,6 @@
 import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
 import type { Incident, RuntimeContext } from "#events";
+import { humanDuration } from "#events";
 
 /** What this process has last seen of a machine. */
 export interface LastSeen {
@@ -33,7 +34,7 @@ export async function openIncident(
   const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
   const state = lastLease === undefined ? "Unknown" : "powered off";
-  const reason = `Node ${node.name} is ${state} and has not renewed its lease for ${Math.round(silentMs / 1000)} s`;
+  const reason = `Node ${node.name} is ${state} and has not renewed its lease for ${humanDuration(silentMs)}`;
   return incidents.open(machine, reason, now, {
     bootID: node.bootID,
     healthyAt,

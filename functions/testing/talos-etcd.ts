@@ -1,5 +1,5 @@
 import type { Talos } from "#adapters/os/port.ts";
-import { DeviceError, UnsupportedError } from "#events";
+import { DeviceError, humanDuration, UnsupportedError } from "#events";
 import type { FakeMember } from "./etcd.ts";
 import type { TalosContext } from "./talos-context.ts";
 
@@ -23,7 +23,7 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
       if (error instanceof DeviceError && error.code === "LO_TALOS_TIMEOUT") await context.sleep(deadlineMs);
       throw error;
     });
-  const noAnswer = (operation: string) => fail(operation, "LO_TALOS_TIMEOUT", "none", `no answer within ${deadlineMs} ms`);
+  const noAnswer = (operation: string) => fail(operation, "LO_TALOS_TIMEOUT", "none", `no answer within ${humanDuration(deadlineMs)}`);
   const requireControlPlane = (operation: string) => {
     if (facts.role !== "control-plane") throw fail(operation, "LO_TALOS_REFUSED", "none", "it is not a control plane");
   };

@@ -1,5 +1,5 @@
 import { request as send } from "undici";
-import { type Clock, DeviceError, jsonOf, readAll, TooLongError, traced } from "#events";
+import { type Clock, DeviceError, humanDuration, jsonOf, readAll, TooLongError, traced } from "#events";
 import { gatedBody } from "../../gated-body.ts";
 import { raceAbort } from "../../race-abort.ts";
 import type { Authenticated } from "./credentials.ts";
@@ -70,7 +70,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     const over = new AbortController();
     const done = new AbortController();
     const timer = clock.sleep(timeoutMs, done.signal).then(
-      () => over.abort(new Error(`no answer within ${timeoutMs} ms`)),
+      () => over.abort(new Error(`no answer within ${humanDuration(timeoutMs)}`)),
       () => undefined,
     );
     const bound = signal ? AbortSignal.any([signal, over.signal]) : over.signal;

@@ -2,7 +2,7 @@ import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { DescService } from "@bufbuild/protobuf";
 import { type CallOptions, type Client as Calls, Code, ConnectError, createClient as createCalls } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
-import { type ActVerb, admit, type Clock, GateClosedError, type Permit } from "#events";
+import { type ActVerb, admit, type Clock, GateClosedError, humanDuration, type Permit } from "#events";
 import { asTalosError, talosError } from "./failures.ts";
 import type { Metadata } from "./gen/common_pb.ts";
 import type { Session } from "./session.ts";
@@ -100,7 +100,7 @@ export function createClient(options: {
     if (error instanceof GateClosedError || state.closed !== undefined) return state.closed ?? error;
     if (state.missedMs !== undefined) {
       session.checkAlive(state.connection);
-      return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${state.missedMs} ms`);
+      return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${humanDuration(state.missedMs)}`);
     }
     if (call.signal?.aborted && !state.acting) return call.signal.reason;
     if (call.signal?.aborted) return talosError(attempt, "LO_TALOS_TIMEOUT", "the action timed out before Talos responded");
@@ -198,7 +198,7 @@ function createCallState(clock: Clock, call: Call, defaultMs: number): CallState
       timers.push(timer);
       const miss = () => {
         state.missedMs ??= ms;
-        stop.abort(new Error(`no answer within ${ms} ms`));
+        stop.abort(new Error(`no answer within ${humanDuration(ms)}`));
       };
       void clock.sleep(ms, timer.signal).then(miss, () => undefined);
       return () => timer.abort("done");

@@ -2,6 +2,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { connect, type SecureContextOptions, type TLSSocket } from "node:tls";
 import type { Clock } from "#events";
+import { humanDuration } from "#events";
 import type { WrongDate } from "../wrong-date.ts";
 
 /** Address of a machine's Talos API. */
@@ -65,7 +66,7 @@ export async function tlsHandshake(
       socket.once("secureConnect", resolve);
       socket.on("error", reject);
       socket.once("close", () => reject(Object.assign(new Error("closed during the handshake"), { code: "ECONNRESET" })));
-      const late = Object.assign(new Error(`no TLS handshake within ${limits.timeoutMs} ms`), { code: "ETIMEDOUT" });
+      const late = Object.assign(new Error(`no TLS handshake within ${humanDuration(limits.timeoutMs)}`), { code: "ETIMEDOUT" });
       void limits.clock.sleep(limits.timeoutMs, done.signal).then(
         () => reject(late),
         () => undefined,

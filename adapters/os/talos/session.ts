@@ -1,6 +1,7 @@
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "#events";
+import { humanDuration } from "#events";
 import { raceAbort } from "../../race-abort.ts";
 import { hostInUrl } from "../../url-host.ts";
 import { type Handshake, type TalosAddress, tlsHandshake } from "./handshake.ts";
@@ -78,7 +79,7 @@ export function createSession(options: {
         socket.on("error", reject).once("close", onClose);
         begin(resolve);
         void clock.sleep(timeoutMs, over.signal).then(
-          () => reject(Object.assign(new Error(`${what} within ${timeoutMs} ms`), { code: "ETIMEDOUT" })),
+          () => reject(Object.assign(new Error(`${what} within ${humanDuration(timeoutMs)}`), { code: "ETIMEDOUT" })),
           () => undefined,
         );
       });

@@ -1,5 +1,5 @@
 import { connect, type IClientOptions } from "mqtt";
-import { explain, harmless, LightsoutError } from "#events";
+import { explain, harmless, humanDuration, LightsoutError } from "#events";
 import { readText } from "../../files/read.ts";
 import { raceAbort } from "../../race-abort.ts";
 import type { Secret } from "../../values.ts";
@@ -50,7 +50,7 @@ export async function withBroker(
       ? error
       : new LightsoutError("LO_MQTT", `${broker.url}: ${what}: ${harmless(explain(error) || codeOf(error))}`, { hint: hintFor(error) });
   const attempt = async (what: string, request: Promise<unknown>) => {
-    const timer = setTimeout(() => lost.abort(failure(what, `no answer within ${answerMs / 1000} s`)), answerMs);
+    const timer = setTimeout(() => lost.abort(failure(what, `no answer within ${humanDuration(answerMs)}`)), answerMs);
     // `raceAbort` does not handle a later rejection of the request if the connection has already ended.
     await Promise.race([raceAbort(request, ended), request])
       .catch((error: unknown) => Promise.reject(failure(what, error)))

@@ -1,3 +1,4 @@
+import { humanDuration } from "../../duration.ts";
 import {
   BusyError,
   DeviceError,
@@ -171,7 +172,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
   const tooLate = (from: Moment): string | undefined => {
     if (over) return "the action has already ended";
     if (control.signal.aborted) return "this instance no longer owns the run";
-    if (age(from) > gateDeadlineMs) return `${Math.round(age(from) / 1000)} s have passed since the action was recorded`;
+    if (age(from) > gateDeadlineMs) return `${humanDuration(age(from))} have passed since the action was recorded`;
     return clock.now() - from.wall < -1000 ? "the system clock was set back after the action was recorded" : undefined;
   };
 

@@ -1,3 +1,4 @@
+import { humanDuration } from "../../duration.ts";
 import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
@@ -223,7 +224,7 @@ export async function withinTime<Result>(
   };
   leftBehind?.addEventListener("abort", () => giveUp(leftBehind.reason));
   context.runtime.clock.sleep(ms, timer.signal).then(
-    () => giveUp(new LightsoutError("LO_STEP_TIMEOUT", `no result in ${Math.round(ms / 1000)} s`)),
+    () => giveUp(new LightsoutError("LO_STEP_TIMEOUT", `no result in ${humanDuration(ms)}`)),
     () => undefined,
   );
   try {
@@ -303,7 +304,7 @@ export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortS
   if (!signal || !sleep) return sharedTimeout(signal, ms);
   const late = new AbortController();
   sleep(ms).then(
-    () => late.abort(new DOMException(`no answer in ${ms / 1000} s`, "TimeoutError")),
+    () => late.abort(new DOMException(`no answer in ${humanDuration(ms)}`, "TimeoutError")),
     () => undefined,
   );
   return AbortSignal.any([signal, late.signal]);

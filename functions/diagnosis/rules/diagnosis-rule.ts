@@ -30,5 +30,5 @@ export function ofTimes(what: "outages" | "restarts", symptoms: Symptoms): Clue[
   if (!times) return [];
   const did = what === "outages" ? "become unhealthy" : "restarted by itself";
   const hours = Math.max(1, Math.ceil(((times.at(-1) ?? 0) - (times[0] ?? 0)) / 3_600_000));
-  return [noted("history", `it has ${did} ${times.length} times within ${hours} h`, symptoms, times.at(-1))];
+  return [noted("history", `it has ${did} ${times.length} times within ${hours}h`, symptoms, times.at(-1))];
 }

@@ -1,5 +1,5 @@
 import type { Load, Pod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
-import { listed } from "#events";
+import { humanDuration, listed } from "#events";
 import { type Candidate, fill, type Offer, steerFounders } from "./filling.ts";
 import { whyNot } from "./fit.ts";
 import { createNeighbours } from "./neighbours.ts";
@@ -193,13 +193,12 @@ function othersHaveRoom(machine: Candidate, chosen: readonly Offer<Candidate>[],
   return left.every((count) => count === 0);
 }
 
-const seconds = ({ bootMs }: Sleeper) => `${Math.round(bootMs / 1000)} s`;
 const percent = ({ used }: Packed) => `${Math.min(100, Number((used * 100).toPrecision(2)))} %`;
 
 function whyThis(sleeper: Sleeper, { devices }: Kind, packed: Packed): string {
   const busy = devices > 0 ? `${devices - packed.idleDevices} of its ${devices} devices and ` : "";
   const draws = sleeper.watts === undefined ? "" : `draws ${sleeper.watts} W and `;
-  return `the pods use ${busy}${percent(packed)} of its cores and memory; it ${draws}boots in ${seconds(sleeper)}`;
+  return `the pods use ${busy}${percent(packed)} of its cores and memory; it ${draws}boots in ${humanDuration(sleeper.bootMs)}`;
 }
 
 /** Says for every sleeper but the pod's own why the pod does not go there. */
@@ -249,7 +248,7 @@ function whyWorse(
   if (wastesMore(best, packed) || byCost(it, chosen) < 0) return `${chosen.machine} is a better fit for all pending pods together`;
   if (it.watts !== chosen.watts)
     return it.watts === undefined ? "its power draw is unknown" : than("draws more power", `${it.watts} W`, `${chosen.watts} W`);
-  if (it.bootMs !== chosen.bootMs) return than("boots slower", seconds(it), seconds(chosen));
+  if (it.bootMs !== chosen.bootMs) return than("boots slower", humanDuration(it.bootMs), humanDuration(chosen.bootMs));
   if (it.wakes !== chosen.wakes) return than("was woken more often", it.wakes, chosen.wakes);
   return `${chosen.machine} is an equally good fit and comes first by name`;
 }

@@ -62,7 +62,7 @@ test("while the store hangs, pages get the last board with its own time and the 
   const back = Promise.withResolvers<void>();
   site.store = () => back.promise;
   await clock.sleep(60_000);
-  expect(open("sam").got[0]).toMatchObject({ board: got[0]?.board, now: got[0]?.now, stale: "no answer in 5 s" });
+  expect(open("sam").got[0]).toMatchObject({ board: got[0]?.board, now: got[0]?.now, stale: "no answer in 5s" });
   expect(site.reads).toBe(2);
   back.resolve();
   await clock.sleep(10_000);
@@ -74,7 +74,7 @@ test("a store that always answers late still shows its boards, as stale", async 
   site.store = () => clock.sleep(7000);
   const { got } = open("anna");
   await clock.sleep(20_000);
-  expect(got.at(-1)).toMatchObject({ board: { machines: site.machines }, stale: "no answer in 5 s" });
+  expect(got.at(-1)).toMatchObject({ board: { machines: site.machines }, stale: "no answer in 5s" });
 });
 
 test("a page that was opened while the store failed gets the board when it is back", async () => {

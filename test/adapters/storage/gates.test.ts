@@ -120,7 +120,7 @@ test.each([
 test("gives up on a silent TrueNAS", async () => {
   const { nas, truenas } = await startNas();
   nas.fault = "is silent";
-  await expect(site({ truenas }, { clock: steadyClock(50) }).held("a")).rejects.toThrow("no answer within 10 s");
+  await expect(site({ truenas }, { clock: steadyClock(50) }).held("a")).rejects.toThrow("no answer within 10s");
 });
 
 test.each(["first use", "pin", "ca"] as const)("sends the key only to the certificate that is trusted by %s", async (way) => {

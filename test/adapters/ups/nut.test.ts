@@ -34,5 +34,5 @@ test.each<[string, (socket: Socket) => void]>([
 test("gives up on a server that does not answer", async () => {
   const { nut, ups } = await start({}, 50);
   nut.fault = () => undefined;
-  await expect(ups.read()).rejects.toThrow("no answer in 50 ms");
+  await expect(ups.read()).rejects.toThrow("no answer in 50ms");
 });

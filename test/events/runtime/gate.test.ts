@@ -40,7 +40,7 @@ async function disturbed(disturb: (clock: ReturnType<typeof movable>) => unknown
 const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]][] = [
   [
     "late on the monotonic clock, while the wall clock stands still",
-    "6 s have passed since the action was recorded",
+    "6s have passed since the action was recorded",
     async (clock) => {
       await clock.sleep(6000);
       clock.move(-6000);
@@ -48,7 +48,7 @@ const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]
   ],
   [
     "late on the wall clock, while the monotonic clock stands still",
-    "60 s have passed since the action was recorded",
+    "1m have passed since the action was recorded",
     (clock) => clock.move(60_000),
   ],
   ["the system clock was set back", "the system clock was set back after the action was recorded", (clock) => clock.move(-60_000)],
@@ -74,7 +74,7 @@ test("an act that is too late again and again for a quarter of an hour is shown 
   await rig.untilLine(off, id, "parked");
   const lines = await rig.lines(off, id);
   expect(lines.at(-1)).toBe(
-    'parked "off": force-off could not be sent for 15m: box: force-off: not sent: 6 s have passed since the action was recorded',
+    'parked "off": force-off could not be sent for 15m: box: force-off: not sent: 6s have passed since the action was recorded',
   );
   expect(lines.filter((line) => line.startsWith("intent")).length).toBeGreaterThan(20);
   expect(rig.box.writes).toEqual([]);
@@ -94,7 +94,7 @@ test("a device that is not ready within the act's time does not use up an attemp
   await rig.spawn({ functions: [off] });
   const id = await rig.send(pressed, { machine: "box" });
   await rig.untilLine(off, id, "finished ok");
-  expect((await rig.lines(off, id))[1]).toBe('outcome "off" not-done: not sent: the device was not ready in time (no result in 20 s)');
+  expect((await rig.lines(off, id))[1]).toBe('outcome "off" not-done: not sent: the device was not ready in time (no result in 20s)');
   expect(rig.box.writes).toHaveLength(1);
 });
 

@@ -25,7 +25,7 @@ test("a Node that flaps has one cause and one entry, across restarts and with tw
   }
   await second();
   expect([[...causes].filter(Boolean).length, [...ids]]).toEqual([1, ["sick/flapping"]]);
-  expect((await site.entries())[0].why).toMatch(/6 times within 1 h; NotReady: PLEG is not healthy/);
+  expect((await site.entries())[0].why).toMatch(/6 times within 1h; NotReady: PLEG is not healthy/);
   await site.pass(30);
   expect(await site.entries()).toEqual([]);
 });
@@ -70,7 +70,7 @@ test("a machine that keeps restarting is listed, even if it is quick", async () 
     await site.pass(20);
     await site.restart();
   }
-  expect(await site.entries()).toMatchObject([{ id: "sick/restarting", why: "it has restarted by itself 3 times within 1 h" }]);
+  expect(await site.entries()).toMatchObject([{ id: "sick/restarting", why: "it has restarted by itself 3 times within 1h" }]);
 });
 
 test("restarts of hours ago do not hide that a Node flaps now", async () => {

@@ -82,7 +82,7 @@ test("a machine that was healthy and is then Unknown is lost, once", async () =>
   });
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual(["gpu-02"]);
-  expect((await events("node-lost"))[0]?.data.reason).toBe("Node gpu-02 is Unknown and has not renewed its lease for 40 s");
+  expect((await events("node-lost"))[0]?.data.reason).toBe("Node gpu-02 is Unknown and has not renewed its lease for 40s");
 });
 
 test("the grace period is not added to a loss that was watched, and the incident has the last sign of life", async () => {

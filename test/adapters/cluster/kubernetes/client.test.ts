@@ -83,7 +83,7 @@ describe("a silent server", () => {
     await expect(cluster.attachments("m1")).rejects.toMatchObject({
       code: "LO_CLUSTER_UNREACHABLE",
       effect: "none",
-      message: expect.stringContaining("no answer within 20000 ms"),
+      message: expect.stringContaining("no answer within 20s"),
     });
     await expect(cluster.attachments("m1", AbortSignal.abort(new Error("stopped")))).rejects.toMatchObject({
       message: expect.stringContaining("stopped"),

@@ -121,7 +121,7 @@ test("a server that sends one byte at a time is dropped at the deadline", async 
     const drip = setInterval(() => response.write(" "), 10);
     response.on("close", () => clearInterval(drip));
   }, 200);
-  const late = { code: "LO_CLUSTER_UNREACHABLE", effect: "none", message: expect.stringContaining("no answer within 200 ms") };
+  const late = { code: "LO_CLUSTER_UNREACHABLE", effect: "none", message: expect.stringContaining("no answer within 200ms") };
   await expect(cluster.node("w1")).rejects.toMatchObject(late);
   await expect(cluster.nodes()).rejects.toMatchObject(late);
 });

@@ -101,7 +101,7 @@ test("before the bootstrap, every call about etcd ends at its own short deadline
     etcd.removeMember(permit("etcd-remove-member", { machine: "m2" }), { machine: "m2", id: "1", name: "m2" }),
   ];
   for (const error of await Promise.all(calls.map(rejection)))
-    expect(error).toMatchObject({ code: "LO_TALOS_TIMEOUT", effect: "none", message: expect.stringContaining("within 5000 ms") });
+    expect(error).toMatchObject({ code: "LO_TALOS_TIMEOUT", effect: "none", message: expect.stringContaining("within 5s") });
 });
 
 describe("uploading a snapshot", () => {

@@ -53,7 +53,7 @@ test("a BMC that sends one byte at a time delays neither a read nor the reads af
   rig.bmc.intercept = () => "drip";
   const errors = await Promise.all([rejection(power.state()), rejection(power.identity()), rejection(power.eventLog())]);
   for (const error of errors)
-    expect(error).toMatchObject({ code: "LO_BMC_TIMEOUT", effect: "none", message: expect.stringMatching(/no result within 0.5 s/) });
+    expect(error).toMatchObject({ code: "LO_BMC_TIMEOUT", effect: "none", message: expect.stringMatching(/no result within 500ms/) });
   rig.bmc.intercept = undefined;
   expect((await power.state()).state).toBe("on");
 });
