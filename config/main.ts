@@ -82,6 +82,10 @@ const cli = createCli({
     const { record } = await import("./doctor/record.ts");
     return record(asked, process.env);
   },
+  async testBmc(asked) {
+    const { testBmc } = await import("./hardware-test/test-bmc.ts");
+    return testBmc(asked, { env: process.env });
+  },
   async replace(options) {
     const { prepareReplacement } = await import("./replace/replace.ts");
     return prepareReplacement(options, process.env);

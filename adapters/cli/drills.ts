@@ -16,10 +16,10 @@ export type DrillOptions = {
   readonly forceOff?: boolean | undefined;
 };
 
-type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined } & DrillOptions;
+export type DrillFlags = SendOptions & SelectOptions & { readonly confirm?: string | undefined } & DrillOptions;
 
 /** What a drill's event says for its flags. With `--yes` a script may be at work, which gets no forced power-off unless it asks for one. */
-export function drillData({ confirm, forceOff, manualReboot, now, yes }: Options): Record<string, unknown> {
+export function drillData({ confirm, forceOff, manualReboot, now, yes }: DrillFlags): Record<string, unknown> {
   return { confirm, manualReboot, now, forceOff: forceOff ?? (yes ? false : undefined) };
 }
 
@@ -27,23 +27,30 @@ export function drillData({ confirm, forceOff, manualReboot, now, yes }: Options
  * Drills a pool or a rack in one run on the server, which asks once and goes on if this command is ended. At a terminal the question is
  * answered there. With `yes` it is left to `lightsout approve`. In both cases the run is followed to its end.
  */
-export async function drillGroup(shell: Shell, names: readonly string[], options: Options): Promise<Exit> {
+export async function drillGroup(shell: Shell, names: readonly string[], options: DrillFlags): Promise<Exit> {
   const { reason, yes } = options;
   const machines = await chooseMachines(shell, names, options);
   const event = { type: "drills-requested", data: present({ machines, ...drillData(options), reason }) };
-  const isAskedHere = !yes && shell.terminal !== undefined && !shell.json;
-  if (!yes && !isAskedHere)
+  if (!yes && !canAsk(shell))
     return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "The run asks for approval before the first drill" });
 
-  const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
-  if (run === undefined) throw new Failure("failed", "No function handles this event, so no run was started");
-  shell.say(`Run ${run} continues even if you exit. To follow it: lightsout show ${run} --follow`);
-  const answered = isAskedHere ? await askHere(shell, run) : undefined;
-  const ended = await watch(shell, run, { untilPerson: false, answered });
+  const ended = await followDrill(shell, event, options);
+  const { run } = ended.summary;
   const ends = ended.journal.flatMap(endOfDrill);
   const begun = new Set(ends.map(({ machine }) => machine));
   shell.show({ run, ends, left: machines.filter((machine) => !begun.has(machine)), ...refusalsOf([ended]) }, () => []);
   return ended.exit;
+}
+
+const canAsk = ({ json, terminal }: Shell): boolean => terminal !== undefined && !json;
+
+/** Sends the event, and follows its run to the end. Asks the run's question at the terminal, unless `yes` is set. */
+export async function followDrill(shell: Shell, event: object, { yes }: DrillFlags): ReturnType<typeof watch> {
+  const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
+  if (run === undefined) throw new Failure("failed", "No function handles this event, so no run was started");
+  shell.say(`Run ${run} continues even if you exit. To follow it: lightsout show ${run} --follow`);
+  const answered = !yes && canAsk(shell) ? await askHere(shell, run) : undefined;
+  return watch(shell, run, { untilPerson: false, answered });
 }
 
 /** Returns the id of the question, if it was answered here. */

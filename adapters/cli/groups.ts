@@ -7,6 +7,7 @@ type AddCommands = (program: Command, shell: Shell) => void;
 export const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommands>>>>> = {
   "Getting started": {
     demo: async () => (await import("./commands/serve.ts")).demoCommand,
+    "test-bmc": async () => (await import("./commands/test-bmc.ts")).testBmcCommand,
     init: async () => (await import("./commands/init.ts")).initCommand,
     import: async () => (await import("./commands/import.ts")).importCommand,
     doctor: async () => (await import("./commands/doctor.ts")).doctorCommand,

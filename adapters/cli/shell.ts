@@ -9,6 +9,7 @@ import type { LogLevel } from "./log-levels.ts";
 import type { Replacement, ReplaceOptions } from "./replace-hooks.ts";
 import type { StoreHooks } from "./store-hooks.ts";
 import type { SupportOptions, SupportResult } from "./support-hooks.ts";
+import type { BmcTestOptions, BmcTestResult } from "./test-bmc-hooks.ts";
 import type { AddedToken, TokenEntry } from "./token-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
@@ -34,6 +35,8 @@ export interface CliHooks {
   linkFunctions?(folder: string): Promise<{ readonly linked: boolean }>;
   /** Saves what a machine's BMC answers to reads. */
   record?(options: RecordOptions): Promise<RecordResult>;
+  /** Tests one BMC by its address. */
+  testBmc?(options: BmcTestOptions): Promise<BmcTestResult>;
   /** Creates a first configuration from what BMCs report. */
   init(asked: InitOptions): Promise<InitResult>;
   /** Reads the identity of a new mainboard, and prepares the change of the inventory. */

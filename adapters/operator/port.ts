@@ -14,6 +14,7 @@ import type { SiteStatus } from "./readiness.ts";
 import type { Reloaded } from "./reload.ts";
 import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
+import type { TranscriptApi } from "./transcripts.ts";
 
 export type * from "./audit.ts";
 export * from "./baseline.ts";
@@ -36,6 +37,7 @@ export * from "./rollout.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";
 export type * from "./story.ts";
+export type * from "./transcripts.ts";
 
 /** An event whose sender and conditions were checked. Only `submitEvent` creates one, so no interface can skip those checks. */
 export type CheckedEvent = Incoming & { readonly checked: never };
@@ -43,6 +45,7 @@ export type CheckedEvent = Incoming & { readonly checked: never };
 /** What people can read and request, through HTTP, the CLI, the dashboard, chat and MQTT. `functions/operator/` implements it. */
 export interface OperatorApi extends ConsoleApi {
   readonly site: string;
+  readonly transcripts?: TranscriptApi | undefined;
   readonly version: string;
   /** All known events: the built-in ones and those of the site's own functions. */
   readonly events: readonly EventDefinition[];

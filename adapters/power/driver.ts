@@ -6,6 +6,7 @@ import { host, secret, section, user } from "../values.ts";
 import type { Downloads } from "./firmware/downloads.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
+import type { Tap } from "./transcript.ts";
 
 /**
  * One protocol for power control: everything that Lightsout needs to know about it, from the keys in `lightsout.yaml` to the checks of
@@ -58,6 +59,8 @@ export interface DriverOptions {
   readonly os?: Os;
   /** The server from which BMCs download firmware images, if the site has one. */
   readonly downloads?: (() => Downloads | undefined) | undefined;
+  /** Who gets the requests and responses, for a transcript. */
+  readonly tap?: Tap | undefined;
 }
 
 /** One of several machines at an address. */

@@ -16,6 +16,7 @@ import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
 import { loginOf, type PasswordSource } from "./password.ts";
 import { type BmcTls, createConnector, type Pins, type TlsCheck, tlsCheck } from "./tls.ts";
+import type { Tap } from "./transcript.ts";
 
 /**
  * One HTTP request. `changes` marks a request that can change the machine: the effect of its failure depends on whether it can have been
@@ -86,19 +87,21 @@ export interface HttpDevice extends PasswordSource {
   /** Minimum pause between two requests, in milliseconds. Default: what suits the protocol. */
   readonly spacingMs?: number;
   readonly timeouts?: Timeouts;
+  readonly tap?: Tap | undefined;
 }
 
 /** Converts the `bmc` of a machine. Throws if the file with the certificate authority cannot be read. */
 export const httpDeviceOf = (
   machine: string,
   bmc: { address: string; port: number; user: string; password: Secret; tls: BmcTls; spacing?: Duration | undefined },
-  { clock, pins }: { clock: Clock; pins: Pins },
+  { clock, pins, tap }: { clock: Clock; pins: Pins; tap?: Tap | undefined },
 ): HttpDevice => ({
   machine,
   address: `${hostInUrl(bmc.address)}:${bmc.port}`,
   ...loginOf(bmc),
   tls: tlsCheck(bmc.tls, pins),
   clock,
+  tap,
   ...(bmc.spacing !== undefined && { spacingMs: milliseconds(bmc.spacing) }),
 });
 

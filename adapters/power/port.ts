@@ -261,6 +261,10 @@ export interface SelfDescribing {
   about(signal?: AbortSignal): Promise<BmcAbout>;
   /** Reads all that the BMC offers, which takes minutes. Absent if the protocol cannot be replayed. */
   record?(how: RecordingOptions): Promise<Recording>;
+  /** For the hardware test: sends a forced power-off although the machine is off, to see the BMC's response. */
+  repeatOff?(permit: Permit): Promise<Receipt>;
+  /** For the hardware test: sets an override exactly as it was read, also one that `bootOnce` cannot set. */
+  restoreOverride?(permit: Permit, override: BootOverride): Promise<Receipt>;
 }
 
 export interface RecordingOptions {

@@ -68,7 +68,8 @@ export function createScrubber(): Scrubber {
   return { add, addText, scrub: (text) => forms.reduce((rest, [form, replacement]) => rest.replace(form, replacement), hideKnown(text)) };
 }
 
-const spellingsOf = (secret: string): string[] => [
+/** How programs may write a secret. */
+export const spellingsOf = (secret: string): string[] => [
   secret,
   JSON.stringify(secret).slice(1, -1),
   encodeURIComponent(secret.toWellFormed()),

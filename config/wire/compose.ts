@@ -1,4 +1,3 @@
-import { createRequire } from "node:module";
 import { createKubeconfigFile } from "#adapters/cluster/kubeconfig-file.ts";
 import { createCni } from "#adapters/cni/mod.ts";
 import type { Resolver } from "#adapters/dns/port.ts";
@@ -25,6 +24,7 @@ import type { Ports } from "#functions/define.ts";
 import { createOperatorApi, guardsForViews } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { dumpStore } from "../backup/dump.ts";
+import { createDrillTranscripts } from "../hardware-test/drills.ts";
 import { createSiteCodeLoader, type SiteCodeLoader } from "../isolation/loader.ts";
 import type { Listen } from "../schema/address.ts";
 import { writableByOthers } from "../schema/file-access.ts";
@@ -59,9 +59,8 @@ import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
 import { tracePort } from "./trace.ts";
 import { openTriggers, requireOwnEvents, watchAlerts } from "./triggers.ts";
+import { version } from "./version.ts";
 import { startWatchers } from "./watchers.ts";
-
-const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
 
 export interface Lightsout {
   readonly worker: Worker;
@@ -168,10 +167,9 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
   const os = createOs(addressOf, clock);
   const downloads = (): OpenNetboot["downloads"] => netboot.downloads;
-  const powers = tracePort(
-    "power",
-    opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os, downloads })),
-  );
+  const bmcs = { machines: config.machines, clock: systemClock, pins: createPins(store), os, downloads };
+  const transcripts = createDrillTranscripts(inventory, bmcs);
+  const powers = tracePort("power", transcripts.watch(opened(createPowers({ ...bmcs, tap: transcripts.tap }))));
   const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
   const serialsOf = createSerialsOf(inventory, powers, store);
   const netboot = openNetboot(config, { store, clock, inventory, serialsOf, configs, listeners, log });
@@ -195,7 +193,23 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     },
   });
   if (clock !== systemClock) allowForRealTimeouts(siteWorker.worker.runtime);
-  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot, siteCode, resolver };
+  return {
+    ...siteWorker,
+    clock,
+    log,
+    drills,
+    inventory,
+    store,
+    listeners,
+    tally,
+    refused,
+    cluster,
+    powers,
+    transcripts,
+    netboot,
+    siteCode,
+    resolver,
+  };
 }
 
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
@@ -213,6 +227,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
     ...createDeclared({ config, ports, arms, unknown, refused }),
     stopFile: parts.stopped,
     consoleOf: parts.powers.consoleOf,
+    transcripts: parts.transcripts,
     testMessages: async (test) => (await import("#adapters/notify/test-messages.ts")).createTestMessages(config.site, chats)(test),
     clusterHealth: cluster.health,
     limits: stormLimits(config),

@@ -66,7 +66,7 @@ const minted = new WeakMap<Permit, (() => void) | undefined>();
 const admitted = new WeakSet<Permit>();
 
 /**
- * Creates a permit that `admit` accepts once. Only the runtime may call this.
+ * Creates a permit that `admit` accepts once. Only the runtime may call this, and the hardware test, which has none.
  *
  * @param admitOriginal for the copy of a permit in another process. Throws if the original cannot be admitted
  */

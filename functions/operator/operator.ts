@@ -76,6 +76,7 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   readonly drills: boolean;
   readonly tally?: Tally;
   readonly nextTick?: NextTick;
+  readonly transcripts?: OperatorApi["transcripts"];
   readonly reload?: OperatorApi["reload"];
 }
 
@@ -160,6 +161,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     why: (machine) => explainMachine(machine, { ...sources, guardsOver, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),
     attested: options.attested,
+    transcripts: options.transcripts,
     identify: identifyOver(runtime, ports, ingress),
     testMessages: options.testMessages,
     ...createDeadLetters(runtime),

@@ -1,3 +1,9 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { resultOf } from "#adapters/power/transcript.ts";
+import { readTranscript } from "#test/hardware/folder.ts";
+import { replay } from "#test/hardware/replay.ts";
+import { runCli, tempFolder } from "#test/hardware/rig.ts";
 import { expect, test } from "vitest";
 import { problem, replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
 import { samples } from "#test/lab/redfish-samples.ts";
@@ -24,4 +30,19 @@ test("a drill fails on a Redfish BMC that refuses ForceOff, and the machine keep
   const reason = expect.stringMatching(/back in service.*400 ActionParameterValueNotInList/);
   expect((await scene.ended("gpu", "drill")).last).toMatchObject({ status: "failed", reason });
   expect(scene.host("gpu").power()).toBe("on");
+});
+
+test("drill --transcript records one machine's BMC while another is switched, and the transcript replays", async (context) => {
+  const scene = await startScene(context, { machines: smallRack("redfish") });
+  const file = join(tempFolder(context), "bmc.json");
+  const env = { LIGHTSOUT_URL: scene.lightsout.url };
+  const ran = await runCli(["drill", "gpu", "--force-off", "--transcript", file], { env }, () => "y");
+  expect(ran.exit, ran.out + ran.err).toBe(0);
+  const transcript = readTranscript(file);
+  expect(transcript.source).toBe("drill");
+  for (const check of ["identity", "power-on", "force-off"] as const) expect(resultOf(transcript.steps, check)).toBe("passed");
+  const { serial, uuid } = scene.host("gpu").identity;
+  expect(readFileSync(file, "utf8")).not.toMatch(new RegExp(`${serial}|${uuid}|127\\.0`, "i"));
+  expect(await replay(transcript)).toEqual([]);
+  await expect(scene.call("POST", "/v1/machines/gpu/transcript/end", { id: "other" })).rejects.toThrow("LO_TRANSCRIPT_UNKNOWN");
 });

@@ -54,6 +54,7 @@ interface BmcSession {
  * @param userPrivilege what the user may ask for, 2 to 4; default 4
  * @param slots parallel sessions; default 16
  * @param refuses a completion code to answer instead of executing a command in a session
+ * @param answers replaces the response to a command in a session; `silence` sends none
  * @param answersTo the requester's address in its answers; default the console's, 0x81
  * @param keepsLog whether it has an event log; default true
  * @param selStep distance of record ids in the event log; default 1
@@ -76,6 +77,7 @@ export async function createIpmiBmc(options: {
   sessionMs?: number;
   guidOrder?: "smbios" | "rfc" | "ipmi";
   refuses?: (request: IpmiRequest) => number | undefined;
+  answers?: (request: IpmiRequest) => { completion: number; data: Buffer } | "silence" | undefined;
   oncePerPort?: boolean;
   hidesUsers?: boolean;
   answersTo?: number;
@@ -205,10 +207,10 @@ export async function createIpmiBmc(options: {
     const data = Buffer.from(request.data);
     const refused = options.refuses?.({ netFn, cmd, data });
     if (refused === undefined) requests.push({ netFn, cmd, data });
+    const given = refused === undefined ? options.answers?.({ netFn, cmd, data }) : { completion: refused, data: Buffer.alloc(0) };
+    if (given === "silence") return undefined;
     const answer =
-      refused !== undefined
-        ? { completion: refused, data: Buffer.alloc(0) }
-        : (sol.run({ netFn, cmd, data }, forSol) ?? commands.run({ netFn, cmd, data }, { session, close: (id) => sessions.delete(id) }));
+      given ?? sol.run({ netFn, cmd, data }, forSol) ?? commands.run({ netFn, cmd, data }, { session, close: (id) => sessions.delete(id) });
     const message = encodeResponse({ netFn: netFn + 1, cmd, sequence, ...answer }, options.answersTo);
     if (!sessions.has(bmcId) && cmd !== 0x3c && cmd !== 0x02) return undefined;
     return sealed(payloadTypes.ipmi, message);

@@ -119,7 +119,7 @@ function checkFlags(addresses: readonly string[], flags: Flags): void {
   }
 }
 
-function readPort(given: string): number {
+export function readPort(given: string): number {
   if (/^\d{1,5}$/.test(given) && Number(given) >= 1 && Number(given) <= 65_535) return Number(given);
   throw new Failure("usage", `"${given}" is not a port`, { hint: "Use a number from 1 to 65535" });
 }

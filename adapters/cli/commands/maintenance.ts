@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { drillWithTranscript } from "../drill-transcript.ts";
 import { type DrillOptions, drillData, drillGroup } from "../drills.ts";
 import { type FlashOptions, interruptFlashOption, requireOneFlash } from "../interrupt-flash.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
@@ -44,8 +45,10 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     .option("--force-off", "test the forced power-off even on a control plane or storage node, or with --yes")
     .option("--no-force-off", "skip the forced power-off")
     .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot from the operating system")
+    .option("--transcript <file>", "follow the drill of one machine, and write an anonymous transcript of its BMC, as test-bmc does")
     .action(
-      shell.action(async (names: readonly string[], options: Options & DrillOptions) => {
+      shell.action(async (names: readonly string[], { transcript, ...options }: Options & DrillOptions & { transcript?: string }) => {
+        if (transcript !== undefined) return drillWithTranscript(shell, names, transcript, options);
         const { atOnce = 1, plan, pool, rack } = options;
         if ((pool ?? rack) !== undefined && atOnce === 1 && !plan) return drillGroup(shell, names, options);
         const asks = "The run asks for approval before draining the machine";

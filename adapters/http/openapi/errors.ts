@@ -46,6 +46,8 @@ export const errorGroups = {
   bmc: { 409: ["LO_UNSUPPORTED"], 502: ["LO_BMC_*"], 504: ["LO_BMC_TIMEOUT"] },
   /** It uses a serial console. */
   console: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_CONSOLE_UNKNOWN"], 409: ["LO_REFUSED"] },
+  /** It ends a transcript. */
+  transcript: { 404: ["LO_TRANSCRIPT_UNKNOWN"], 409: ["LO_UNSUPPORTED"], 500: ["LO_TRANSCRIPT_PRIVATE"] },
   /** It asks the storage for snapshots. */
   snapshots: { 409: ["LO_NOT_CONFIGURED"], 502: ["LO_SNAPSHOT"] },
   /** It reads the whole store. */

@@ -25,6 +25,7 @@ import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshots.ts";
 import { storeRoutes } from "./store.ts";
 import { tokenRoutes } from "./tokens.ts";
+import { transcriptRoutes } from "./transcripts.ts";
 import { triggerRoutes } from "./triggers.ts";
 import { shadowRoutes, trustRoutes } from "./trust.ts";
 
@@ -46,6 +47,7 @@ export const routes: readonly Route[] = [
   ...recoverRoutes,
   ...identifyRoutes,
   ...consoleRoutes,
+  ...transcriptRoutes,
   ...attestationRoutes,
   ...configRoutes,
   ...reloadRoutes,

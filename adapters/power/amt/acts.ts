@@ -54,6 +54,9 @@ export async function switchOff(writer: Writer, how: "graceful" | "hard"): Promi
   });
 }
 
+/** Sends a power-off without reading the state first. */
+export const repeatOff = (writer: Writer): Promise<Receipt> => request(writer, requests.cut, isOff);
+
 export async function reset(writer: Writer): Promise<Receipt> {
   if (!isOff(await readPower(writer))) return await request(writer, requests.reset);
   const about = { target: writer.machine, operation: "reset", effect: "none" } as const;

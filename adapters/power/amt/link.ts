@@ -4,6 +4,7 @@ import { createGovernor } from "../governor.ts";
 import { brokeOff, type Connection, createConnection, type HttpAnswer, type HttpDevice } from "../http.ts";
 import { createPassword } from "../password.ts";
 import { loadMessages, type Messages } from "./messages.ts";
+import { createTranscriber } from "./traffic.ts";
 import { type Element, text } from "./xml.ts";
 
 /** Sends requests that change nothing. */
@@ -64,11 +65,26 @@ export function createLink(options: HttpDevice): Link {
       }
     });
 
+  let transcribe: ReturnType<typeof createTranscriber> | undefined;
+
+  const report = async (message: string, isWrite: boolean, answer?: HttpAnswer): Promise<void> => {
+    const listener = options.tap?.(machine);
+    // A challenge and its response would let others guess the password.
+    if (!listener || answer?.status === 401) return;
+    transcribe ??= createTranscriber(await loadMessages());
+    listener.traffic({ ...transcribe(message, answer), ...(isWrite && { isWrite }) });
+  };
+
   const post = async (connection: Connection, { message, operation, signal }: Request, gate?: () => Promise<void>) => {
     const authorization = digest.authorization("POST", wsmanPath);
     const headers = { "content-type": "application/soap+xml; charset=utf-8", ...(authorization && { authorization }) };
     const request = { method: "POST", path: wsmanPath, operation, headers, body: message, signal } as const;
-    const answer = await connection.exchange({ ...request, gate, changes: gate !== undefined });
+    const changes = gate !== undefined;
+    const answer = await connection.exchange({ ...request, gate, changes }).catch(async (error: unknown) => {
+      if (!changes || (error instanceof DeviceError && error.effect === "unknown")) await report(message, changes);
+      throw error;
+    });
+    await report(message, changes, answer);
     if (authorization && answer.status === 200) password.accepted();
     server = answer.header("server");
     return {

@@ -5,7 +5,7 @@ import type { HttpDevice } from "../http.ts";
 import type { Capability, Power, Receipt, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 import { readAbout } from "./about.ts";
-import { requests, reset, switchOff, switchOn } from "./acts.ts";
+import { repeatOff, requests, reset, switchOff, switchOn } from "./acts.ts";
 import { readOverride, setOverride, whyNoOverride } from "./boot.ts";
 import { get, optional } from "./classes.ts";
 import { type AmtConsole, openConsole, requireConsole } from "./console.ts";
@@ -58,6 +58,7 @@ export function createAmtPower(options: HttpDevice & { readonly expect: Identity
     state: async (signal) => (await readPowerAndStandby(await link.reader(signal))).status,
     on: (permit) => act(permit, "power-on", switchOn),
     off: (permit, how) => act(permit, how === "hard" ? "force-off" : "power-off", (writer) => switchOff(writer, how)),
+    repeatOff: (permit) => act(permit, "force-off", repeatOff),
     reset: (permit) => act(permit, "reset", reset),
     bootOnce: (permit, target, uri) => act(permit, "boot-once", (writer) => setOverride(writer, target, uri)),
     bootOverride: async (signal) => await readOverride(await link.reader(signal)),

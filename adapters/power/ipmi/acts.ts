@@ -1,7 +1,7 @@
 import { DeviceError, type Permit } from "#events";
 import type { Receipt } from "../port.ts";
 import { coldReset } from "./commands/app.ts";
-import { acknowledgeBootInfo, getBootFlags, type IpmiBootTarget, keepBootFlags, setBootFlags } from "./commands/boot.ts";
+import { acknowledgeBootInfo, getBootFlags, type IpmiBootTarget, keepBootFlags, setBootFlags, setRawBootFlags } from "./commands/boot.ts";
 import { chassisControl, getChassisStatus } from "./commands/chassis.ts";
 import type { Conversation } from "./conversation.ts";
 
@@ -29,6 +29,13 @@ export async function switchPower(bmc: Conversation, permit: Permit, what: "on" 
     `${answer}, but chassis status ${after.raw} still reads ${after.on ? "on" : "off"}`,
     "If this lasts, check the machine directly, because its BMC reports conflicting states",
   );
+}
+
+/** Sends a power-off without reading the state first. */
+export async function repeatOff(bmc: Conversation, permit: Permit, check: Check): Promise<Receipt> {
+  await check(bmc);
+  const { wrongState, answer } = await bmc.write(chassisControl("off"), permit);
+  return { did: wrongState ? "already" : "sent", answer };
 }
 
 /** Sends one hard reset and never repeats it. Refused while the machine is off. */
@@ -65,6 +72,13 @@ export async function bootNext(bmc: Conversation, permit: Permit, target: IpmiBo
     ...(efi && !flags.efi && target !== "none" ? ["EFI bit not kept"] : []),
   ];
   return { did: "sent", answer: [`${answer}; read back ${flags.raw}`, ...notes].join(", ") };
+}
+
+/** Writes boot flags that were read earlier, unless the BMC still has them. */
+export async function restoreBootFlags(bmc: Conversation, permit: Permit, raw: string, check: Check): Promise<Receipt> {
+  if ((await bmc.need(getBootFlags)).raw === raw) return { did: "already", answer: raw };
+  await check(bmc);
+  return { did: "sent", answer: (await bmc.write(setRawBootFlags(raw), permit)).answer };
 }
 
 /** Sends one cold reset to the BMC and never repeats it. */

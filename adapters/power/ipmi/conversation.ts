@@ -1,8 +1,10 @@
 import { type Clock, DeviceError, type DeviceErrorCode, type Effect, GateClosedError, type Permit, UnsupportedError } from "#events";
+import type { TrafficListener } from "../transcript.ts";
 import { completionText, isBusy, isTemporary, mayHaveActed, unknownCommand, wrongState } from "./completion.ts";
 import type { Command } from "./message.ts";
 import type { Session } from "./session.ts";
 import { type IpmiTimeouts, waits } from "./timing.ts";
+import { trafficOf } from "./traffic.ts";
 
 /**
  * The BMC stopped responding before a request that changes the machine was sent. The whole conversation can be repeated in a new session.
@@ -48,8 +50,9 @@ export function createConversation(options: {
   signal: AbortSignal;
   timeouts: IpmiTimeouts;
   clock: Clock;
+  listener?: TrafficListener | undefined;
 }): Conversation {
-  const { machine, operation, session, signal, timeouts, clock } = options;
+  const { machine, operation, session, signal, timeouts, clock, listener } = options;
   let hasWritten = false;
 
   const fail: Conversation["fail"] = (code, effect, message, hint, cause) =>
@@ -62,6 +65,7 @@ export function createConversation(options: {
 
   const once = async <T>(command: Command<T>): Promise<Reply<T>> => {
     const { response, sent } = await session.request(command, { waits: waits(timeouts.packetMs, timeouts.tries), signal });
+    listener?.traffic(trafficOf(command, response));
     if (!response) {
       if (hasWritten)
         throw fail(
@@ -125,6 +129,7 @@ export function createConversation(options: {
           ? error
           : new GateClosedError(machine, operation, "the action timed out before anything was sent");
       });
+      listener?.traffic({ ...trafficOf(command, response), isWrite: true });
       if (!response) {
         if (optional && !signal.aborted) return { wrongState: false, answer: `${command.name}: no answer` };
         throw fail(

@@ -55,7 +55,7 @@ export const ipmi = powerDriver({
       await transport.close();
     }
   },
-  open({ clock }) {
+  open({ clock, tap }) {
     const transport = createIpmiTransport({ clock });
     return {
       create(machine, bmc) {
@@ -67,6 +67,7 @@ export const ipmi = powerDriver({
           port,
           clock,
           transport,
+          tap,
           ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
           ...(kg !== undefined && { kg: kgBytes(kg) }),
           ...(cipherSuite !== undefined && { cipherSuite }),

@@ -1,5 +1,6 @@
 import { type Clock, DeviceError } from "#events";
 import { createGovernor } from "../governor.ts";
+import type { Tap } from "../transcript.ts";
 import { type ConnectOptions, createConnect } from "./connect.ts";
 import { type Conversation, createConversation, SessionLost } from "./conversation.ts";
 import type { Session } from "./session.ts";
@@ -31,7 +32,7 @@ export interface Link {
 }
 
 /** Creates a link that connects on first use. `spacingMs`: minimum pause between two conversations. */
-export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacingMs: number }): Link {
+export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacingMs: number; tap?: Tap | undefined }): Link {
   const { machine, host, port, timeouts, spacingMs, transport } = options;
   const clock: Clock = options.clock;
   const governor = createGovernor({ machine, clock, spacingMs }, options.password);
@@ -89,7 +90,8 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     for (let round = 0; ; round += 1) {
       const fresh = await current(operation, privilege, signal);
       try {
-        const result = await work(createConversation({ machine, operation, session: fresh, signal, timeouts, clock }));
+        const listener = options.tap?.(machine);
+        const result = await work(createConversation({ machine, operation, session: fresh, signal, timeouts, clock, listener }));
         usedAt = clock.mono();
         return result;
       } catch (error) {

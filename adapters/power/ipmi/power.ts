@@ -2,8 +2,9 @@ import { admit, type Clock, LightsoutError, UnsupportedError } from "#events";
 import { createPassword, type PasswordSource } from "../password.ts";
 import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
+import type { Tap } from "../transcript.ts";
 import { readAbout } from "./about.ts";
-import { bootNext, resetBmc, resetOnce, switchPower } from "./acts.ts";
+import { bootNext, repeatOff, resetBmc, resetOnce, restoreBootFlags, switchPower } from "./acts.ts";
 import { type CipherSuite, secretKey } from "./algorithms.ts";
 import { createBootSignals } from "./boot-signals.ts";
 import { getDeviceId } from "./commands/app.ts";
@@ -49,6 +50,7 @@ export interface IpmiPowerOptions extends PasswordSource {
   readonly spacingMs?: number;
   /** Timeout of one read with all its requests, in real milliseconds. Default 120 000. */
   readonly readMs?: number;
+  readonly tap?: Tap | undefined;
 }
 
 const levels = { user: 2, operator: 3, administrator: 4 } as const;
@@ -81,6 +83,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     clock,
     transport,
     spacingMs: options.spacingMs ?? 0,
+    tap: options.tap,
   });
   const check = (bmc: Conversation) => checkIdentity(bmc, expect);
   /** Created on first use, because most consoles are never opened. */
@@ -213,6 +216,14 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
       }),
     hardware: (_last, signal) => read("read hardware health", signal, readHardware),
     about: (signal) => read("read account", signal, (bmc) => readAbout(bmc, options.user)),
+    async repeatOff(permit) {
+      admit(permit, machine, "force-off");
+      return link.act("hard power off", level, permit.signal, (bmc) => repeatOff(bmc, permit, check));
+    },
+    async restoreOverride(permit, { raw }) {
+      admit(permit, machine, "boot-once");
+      return link.act("restore boot override", level, permit.signal, (bmc) => restoreBootFlags(bmc, permit, raw, check));
+    },
     openConsole(listener, how) {
       sol ??= createSol({ machine, port, link, level, timeouts, clock, checkIdentity: check });
       return sol.openConsole(listener, how);

@@ -1,7 +1,7 @@
 import { jsonOf } from "#events";
-import { type Connection, createConnection, type Exchange, type Timeouts } from "../http.ts";
-import type { TlsCheck } from "../tls.ts";
+import { type Connection, createConnection, type Exchange, type HttpDevice } from "../http.ts";
 import { type Reply, summarize } from "./reply.ts";
+import { reportTraffic } from "./traffic.ts";
 
 /** A request whose body is sent as JSON. */
 export type JsonExchange = Omit<Exchange, "body"> & { readonly body?: unknown };
@@ -13,23 +13,29 @@ export interface Http extends Omit<Connection, "exchange"> {
 }
 
 /** @param secret removed from all texts about a response */
-export function createHttp(options: { machine: string; address: string; tls: TlsCheck; timeouts?: Timeouts; secret: () => string }): Http {
+export function createHttp(options: Pick<HttpDevice, "machine" | "address" | "tls" | "timeouts" | "tap"> & { secret: () => string }): Http {
   const connection = createConnection(options);
+  const send = async ({ body, headers, ...request }: JsonExchange): Promise<Reply> => {
+    const { header, status, text } = await connection.exchange({
+      ...request,
+      headers: {
+        accept: "application/json",
+        "odata-version": "4.0",
+        ...(body !== undefined && { "content-type": "application/json" }),
+        ...headers,
+      },
+      body: body === undefined ? undefined : JSON.stringify(body),
+    });
+    const parsed = parse(text);
+    return { status, header, body: parsed, summary: summarize(status, parsed, options.secret()) };
+  };
   return {
     ...connection,
-    async exchange({ body, headers, ...request }) {
-      const { header, status, text } = await connection.exchange({
-        ...request,
-        headers: {
-          accept: "application/json",
-          "odata-version": "4.0",
-          ...(body !== undefined && { "content-type": "application/json" }),
-          ...headers,
-        },
-        body: body === undefined ? undefined : JSON.stringify(body),
-      });
-      const parsed = parse(text);
-      return { status, header, body: parsed, summary: summarize(status, parsed, options.secret()) };
+    exchange(request) {
+      const replying = send(request);
+      const listener = options.tap?.(options.machine);
+      if (listener) reportTraffic(listener, request, replying);
+      return replying;
     },
   };
 }

@@ -92,6 +92,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     firmware: createFirmware(options, session),
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(extras, await session.service(reads, signal), options.user, signal),
+    repeatOff: (permit) => acts.press(permit, "force-off", () => ["ForceOff"]),
     record: (how) => recordService(reads, how),
     async close() {
       light.close();

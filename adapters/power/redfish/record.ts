@@ -109,7 +109,7 @@ export async function recordService(client: Client, { onProgress, secrets, names
 const asFields = (value: unknown): Fields => fields(value);
 
 /** A value without what is nested deeper than `depth`, so that it can be walked by recursion. */
-function shallow(value: unknown, depth: number): unknown {
+export function shallow(value: unknown, depth: number): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (depth === 0) return null;
   if (Array.isArray(value)) return value.map((item) => shallow(item, depth - 1));

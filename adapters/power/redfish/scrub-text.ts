@@ -31,12 +31,12 @@ const actor =
 const quoted = /(?<!\w)(['"])[^'"]{1,200}\1/g;
 
 /** Names that BMCs have from the factory, and that are ids in their paths too. */
-const generic = /^(\d{1,3}|bmc|ilo|idrac|xcc|self|system|chassis|host|server|localhost|none|null|unknown|n\/a|power|on|off)$/i;
+export const generic = /^(\d{1,3}|bmc|ilo|idrac|xcc|self|system|chassis|host|server|localhost|none|null|unknown|n\/a|power|on|off)$/i;
 
 const escaped = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 
 /** A pattern that finds any of these texts, the longest first. */
-const anyOf = (texts: readonly string[]): string =>
+export const anyOf = (texts: readonly string[]): string =>
   texts
     .toSorted((a, b) => b.length - a.length)
     .map(escaped)

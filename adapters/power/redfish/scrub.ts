@@ -50,9 +50,10 @@ export function scrubbed(
 }
 
 /** The first label and the domain of a host's full name. */
-const partsOf = (name: string): readonly string[] => /^([a-z][\w-]*)\.([\w-]+\..+)/i.exec(name)?.slice(1) ?? [];
+export const partsOf = (name: string): readonly string[] => /^([a-z][\w-]*)\.([\w-]+\..+)/i.exec(name)?.slice(1) ?? [];
 
-function namesIn(value: unknown, key = ""): string[] {
+/** The names of hosts and people in a value. */
+export function namesIn(value: unknown, key = ""): string[] {
   if (typeof value === "string") return naming.test(key) && value.length <= 255 ? [value.trim()] : [];
   if (Array.isArray(value)) return value.flatMap((item) => namesIn(item, key));
   return isObject(value) ? Object.entries(value).flatMap(([name, item]) => namesIn(item, name)) : [];
@@ -83,14 +84,14 @@ function scrubObject(object: Fields, isOem: boolean, texts: TextScrubber): Field
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [scrubKey(key, texts), scrub(key, value)]));
 }
 
-const isPrivate = (key: string): boolean =>
+export const isPrivate = (key: string): boolean =>
   !key.includes("@") && !key.startsWith("#") && hiding.some((pattern) => pattern.test(key)) && !macs.test(key);
 
-const isLinks = (value: unknown): boolean =>
+export const isLinks = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 && value.every(isLinks) : isObject(value) && isLinkOnly(value);
 
 /** An empty value of the same type, because the driver asks which properties exist. */
-function blank(value: unknown): unknown {
+export function blank(value: unknown): unknown {
   if (typeof value === "string") return "";
   if (typeof value === "boolean") return value;
   return Array.isArray(value) ? [] : isObject(value) ? {} : null;

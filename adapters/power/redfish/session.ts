@@ -60,12 +60,12 @@ const partialMs = 5 * 60_000;
  * @param saw gets every reading of the system
  */
 export function createSession(options: RedfishOptions, saw: (system: Fields, service: Service) => void): Session {
-  const { machine, address, tls, user, clock, expect } = options;
+  const { machine, address, tls, user, clock, expect, tap } = options;
   const password = createPassword(options);
   const governor = createGovernor(options, password);
   const auth = createAuth({ machine, user, password, governor, clock, ...(options.auth ? { mode: options.auth } : {}) });
   const open = () =>
-    createHttp({ machine, address, tls, secret: password.current, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
+    createHttp({ machine, address, tls, tap, secret: password.current, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
   const http = open();
   const reads = createClient({ machine, http, auth, governor, clock });
   let known: Service | undefined;

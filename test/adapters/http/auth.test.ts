@@ -54,6 +54,8 @@ const matrix: readonly {
   { route: "GET /v1/machines/:name/crashes", path: "/v1/machines/r740-01/crashes", least: "operator" },
   { route: "POST /v1/machines/:name/console", path: "/v1/machines/r740-01/console", body: {}, least: "operator" },
   { route: "POST /v1/machines/:name/console/keys", path: "/v1/machines/r740-01/console/keys", body: { id: "1", data: "" }, least: "admin" },
+  { route: "POST /v1/machines/:name/transcript", path: "/v1/machines/r740-01/transcript", body: { id: "1" }, least: "operator" },
+  { route: "POST /v1/machines/:name/transcript/end", path: "/v1/machines/r740-01/transcript/end", body: { id: "1" }, least: "operator" },
   { route: "POST /v1/notify/test", path: "/v1/notify/test", body: {}, least: "operator", status: 200 },
   {
     route: "POST /v1/machines/:name/identify",

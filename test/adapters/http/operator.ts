@@ -213,6 +213,17 @@ export function createFakeOperator(): FakeOperator {
       ended("the BMC has closed it");
       return { id: "console-1", close: async () => undefined };
     },
+    transcripts: {
+      async startTranscript(machine) {
+        known(machine);
+        return true;
+      },
+      async endTranscript(machine) {
+        known(machine);
+        const head = { format: "lightsout-transcript-1", lightsout: "0.0.0", source: "drill", protocol: "ipmi" } as const;
+        return { ...head, product: {}, settings: {}, steps: [], power: [], traffic: [] };
+      },
+    },
     typeOnConsole: async ({ machine }) => void known(machine),
     dead: async () => ({
       dead: [{ seq: 7, at: "2026-01-01T00:00:00Z", reason: "no such machine", event: { type: "node-lost" } }],

@@ -27,6 +27,9 @@ export const keepBootFlags = setBootOption("keep flags", 3, 0x08);
 export const setBootFlags = (target: IpmiBootTarget, efi: boolean): Command<true> =>
   setBootOption("boot flags", 5, 0x80 | (efi && target !== "none" ? 0x20 : 0), devices[target] << 2, 0, 0, 0);
 
+/** Parameter 5, from the `raw` of a reading. */
+export const setRawBootFlags = (raw: string): Command<true> => setBootOption("boot flags", 5, ...Buffer.from(raw.padEnd(10, "0"), "hex"));
+
 /** Parameter 5 as read back. */
 export interface BootFlags {
   readonly valid: boolean;

@@ -1,0 +1,4 @@
+import { createRequire } from "node:module";
+
+/** The version of Lightsout. */
+export const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
