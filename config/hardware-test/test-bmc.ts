@@ -24,6 +24,7 @@ export interface Surroundings {
   readonly signals?: EventEmitter;
 }
 
+const interrupted = "the test was interrupted";
 const endingSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Errors of the first reading that the person can correct. They say nothing about the BMC, so they end the test without a transcript. */
@@ -76,8 +77,10 @@ export async function testBmc(
     const reading = { ...subject, signal: stop.signal };
     for (const check of readChecks) {
       if (stop.signal.aborted) break;
-      const { error = "" } = await run(check, reading);
-      const hint = check === "identity" ? firstHints[error] : undefined;
+      const { error } = await run(check, reading);
+      if (check !== "identity" || error === undefined || stop.signal.aborted) continue;
+      const hasAnswered = recorder.recorded().traffic.some(({ answer }) => answer);
+      const hint = firstHints[error] ?? (hasAnswered ? undefined : "Check the account and the network, or choose another protocol with --kind");
       if (hint !== undefined) throw new Failure("failed", "The BMC could not be tested", { code: error, hint });
     }
     return asked.readOnly ? "--read-only" : readReadiness(reading);
@@ -94,6 +97,7 @@ export async function testBmc(
   const test = async (): Promise<readonly string[] | string> => {
     const ready = await connected({}, readAll);
     if (typeof ready === "string") return ready;
+    if (stop.signal.aborted) return interrupted;
     await requireConsent(asked, bmc.address, ready.identity, ready.found.state);
     // From here on the driver refuses a BMC that reports another machine than the one that was shown.
     return connected(identifiersOf(ready.identity), (subject) => write(subject, ready.found));
@@ -102,7 +106,7 @@ export async function testBmc(
   const ended = await test().finally(() => opened.close?.());
   const isInterrupted = stop.signal.aborted;
   const refusal = typeof ended === "string" ? ended : undefined;
-  skip([...readChecks, ...writeChecks], isInterrupted ? "the test was interrupted" : (refusal ?? "the test has ended"));
+  skip([...readChecks, ...writeChecks], isInterrupted ? interrupted : (refusal ?? "the test has ended"));
   return {
     checks,
     isInterrupted,

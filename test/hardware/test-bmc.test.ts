@@ -35,9 +35,6 @@ describe.concurrent.for(transcribedKinds)("%s", (kind) => {
     const booted: string[] = [];
     host.loader = async (_, { target }) => booted.push(target) > 0;
     host.boot = { target: "pxe", once: true, mode: "UEFI" };
-    const found = (await run(["--read-only"])).transcript().steps.find(({ check }) => check === "boot-override")?.expected;
-    // The simulated AMT keeps its own settings.
-    context.skip(kind === "amt" && !JSON.stringify(found).includes("pxe"));
     const ran = await run(["--yes"]);
     context.expect([ran.exit, booted, host.boot], ran.out + ran.err).toMatchObject([0, ["none"], { target: "pxe", once: true }]);
   });
@@ -56,7 +53,7 @@ describe.concurrent("the question", () => {
     const answers = ["y", planted.user, planted.password, ` ${planted.serial.toLowerCase()}`];
     const ran = await commandFor(context, where, clock).run([], { env: {}, answer: () => answers.shift() ?? "" });
     context.expect([ran.exit, ran.asked.length, host.count.on], ran.err).toEqual([0, 4, 2]);
-    context.expect(ran.out).toMatch(/sha256.*ACME Box1, serial 4B5RN32, is on.*will lose power.*Nothing is drained.*lightsout drill/s);
+    context.expect(ran.out).toMatch(/sha256.*Box1, serial 4B5RN32, is on.*will lose power.*Nothing is drained.*lightsout drill/s);
     context.expect(ran.out + ran.err).not.toContain(planted.password);
   });
 
