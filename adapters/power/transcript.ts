@@ -79,7 +79,8 @@ export interface Transcript {
   readonly steps: readonly TranscriptStep[];
   /** Each change of the power state that was read. */
   readonly power: readonly { readonly at: number; readonly state: "on" | "off" | "unknown" }[];
-  readonly traffic: readonly (Traffic & { readonly at: number })[];
+  /** `sameAs` replaces a long answer with the time of an earlier request that got the same. */
+  readonly traffic: readonly (Traffic & { readonly at: number; readonly sameAs?: number })[];
 }
 
 /** The result of a capability that was tested any number of times. One failure decides. */

@@ -80,7 +80,8 @@ export async function testBmc(
       const { error } = await run(check, reading);
       if (check !== "identity" || error === undefined || stop.signal.aborted) continue;
       const hasAnswered = recorder.recorded().traffic.some(({ answer }) => answer);
-      const hint = firstHints[error] ?? (hasAnswered ? undefined : "Check the account and the network, or choose another protocol with --kind");
+      const hint =
+        firstHints[error] ?? (hasAnswered ? undefined : "Check the account and the network, or choose another protocol with --kind");
       if (hint !== undefined) throw new Failure("failed", "The BMC could not be tested", { code: error, hint });
     }
     return asked.readOnly ? "--read-only" : readReadiness(reading);

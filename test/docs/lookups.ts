@@ -1,10 +1,16 @@
 import { bootSettings } from "#adapters/machineconfig/effects.ts";
 import { otherNames } from "#config/schema/csv-columns.ts";
 import { remedies, xidEntry, xidName, xidSource } from "#functions/gpus/rules/xids.ts";
+import { transcriptTable } from "#test/hardware/table.ts";
 import { code, table } from "./markdown.ts";
 
 /** The lookup tables of the code that users need to consult, by the name between the markers. */
-export const lookups = (): Readonly<Record<string, string>> => ({ "csv-headers": csvHeaders(), "boot-settings": bootOnly(), xids: xids() });
+export const lookups = (): Readonly<Record<string, string>> => ({
+  "csv-headers": csvHeaders(),
+  "boot-settings": bootOnly(),
+  xids: xids(),
+  transcripts: transcriptTable(),
+});
 
 function csvHeaders(): string {
   const rows = Object.entries(otherNames).map(([key, names]) => [code(key), names.split(", ").map(code).join(", ")]);

@@ -21,7 +21,13 @@ function leaked(text: string, values: readonly string[]): string[] {
   return values.filter((value) => [bare(value), Buffer.from(value).toString("hex"), bare(btoa(value))].some((one) => all.includes(one)));
 }
 
-const identifiers = [...Object.values(planted), ...uuidByteOrders(planted.uuid), planted.uuid.slice(9, 23), planted.uuid.slice(-12), "127.0.0.1"];
+const identifiers = [
+  ...Object.values(planted),
+  ...uuidByteOrders(planted.uuid),
+  planted.uuid.slice(9, 23),
+  planted.uuid.slice(-12),
+  "127.0.0.1",
+];
 
 test.concurrent.for(transcribedKinds)("a transcript of %s has no login, address or identity", async (kind, context) => {
   const { bmc, run } = await startRig(context, kind, { host: { power: "off" } });
@@ -69,11 +75,22 @@ test.concurrent("Redfish loses private values in paths, keys, headers, logs, err
   const entry = (Id: string, Message: string) => ({ Id, Message, MessageArgs: all, Name: prose, Created: `2026-01-0${Id}T00:00:00Z` });
   const bmc = await startReplay({
     resources: {
-      "/redfish/v1": { Systems: link("/redfish/v1/Systems"), Links: { Sessions: link("/redfish/v1/Sessions") }, Vendor: "Dell", Name: prose },
+      "/redfish/v1": {
+        Systems: link("/redfish/v1/Systems"),
+        Links: { Sessions: link("/redfish/v1/Sessions") },
+        Vendor: "Dell",
+        Name: prose,
+      },
       "/redfish/v1/Systems": { Members: [link(`https://${others.v4}${system}`)] },
       [system]: {
         ...{ Id: planted.serial, SKU: planted.serial, UUID: planted.uuid.toUpperCase(), HostName: others.host, AssetTag: others.asset },
-        ...{ Manufacturer: "Dell Inc.", Model: `R750 ${planted.serial}`, Description: prose, PowerState: "Off", "@odata.etag": `"${planted.serial}"` },
+        ...{
+          Manufacturer: "Dell Inc.",
+          Model: `R750 ${planted.serial}`,
+          Description: prose,
+          PowerState: "Off",
+          "@odata.etag": `"${planted.serial}"`,
+        },
         Oem: { Dell: { Note: prose, LastStatus: prose, [others.unknownHost]: 1, [others.v4]: 1, [planted.serial]: 1, [others.host]: 1 } },
         Links: { Chassis: [link(chassis)], ManagedBy: [link(manager)] },
         LogServices: link(`${system}/Logs`),
@@ -107,7 +124,8 @@ const nothing = { secrets: [], names: [], serials: [], uuids: [], macs: [] };
 test("the service tag is known from Dell's UUID alone, and placeholders stay", () => {
   const standIns = createStandIns({ ...nothing, uuids: [uuidByteOrders(planted.uuid)[2] ?? ""] });
   expect(standIns.find(`idrac-${planted.serial.toLowerCase()}`, true)).toBe("serial");
-  for (const uuid of ["03000200-0400-0500-0006-000700080009", "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF"]) expect(standIns.uuid(uuid)).toBe(uuid);
+  for (const uuid of ["03000200-0400-0500-0006-000700080009", "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF"])
+    expect(standIns.uuid(uuid)).toBe(uuid);
   expect(standIns.serial("To be filled by O.E.M.")).toBe("To be filled by O.E.M.");
 });
 
@@ -126,5 +144,7 @@ test.for([
 test("there is no transcript if a private value remains", () => {
   const bmc = { kind: "ipmi", address: "bmc", user: "oper", password: new Secret("pa55-w0rd") } as TestedBmc;
   const traffic = [{ at: 1, request: "06 01", body: "", answer: { status: 0, body: Buffer.from("pa55-w0rd").toString("hex") } }];
-  expect(() => anonymise({ steps: [], power: [], secrets: [], traffic }, { source: "test-bmc", bmc })).toThrow("a secret could not be removed");
+  expect(() => anonymise({ steps: [], power: [], secrets: [], traffic }, { source: "test-bmc", bmc })).toThrow(
+    "a secret could not be removed",
+  );
 });

@@ -138,7 +138,9 @@ describe.concurrent("faults", () => {
     const refusals = [problem(409, "ResourceInUse")];
     bmc.intercept = ({ body }) => (asks(body, "On") ? "then-drop" : asks(body, "ForceOff") ? refusals.pop() : undefined);
     const ran = await run(["--yes"]);
-    context.expect([ran.exit, host.count, bmc.requests.filter(({ body }) => asks(body, "On")).length]).toMatchObject([0, { on: 1, off: 1 }, 1]);
+    context
+      .expect([ran.exit, host.count, bmc.requests.filter(({ body }) => asks(body, "On")).length])
+      .toMatchObject([0, { on: 1, off: 1 }, 1]);
     context.expect(await replay(ran.transcript())).toEqual([]);
   });
 

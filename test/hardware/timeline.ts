@@ -1,5 +1,5 @@
 import type { Traffic, Transcript, TranscriptStep } from "#adapters/power/transcript.ts";
-import type { Clock } from "#events";
+import { type Clock, present } from "#events";
 
 type Timed = Transcript["traffic"][number];
 
@@ -22,7 +22,9 @@ export interface Timeline {
 
 const keyOf = ({ body, request }: Traffic): string => (body === undefined ? request : `${request} ${JSON.stringify(body)}`);
 
-export function createTimeline({ power, protocol, steps, traffic }: Transcript): Timeline {
+export function createTimeline({ power, protocol, steps, traffic: stored }: Transcript): Timeline {
+  const answers = new Map(stored.map(({ answer, at }) => [at, answer]));
+  const traffic = stored.map((one): Timed => ({ ...one, ...present({ answer: answers.get(one.sameAs ?? one.at) }) }));
   const writes = traffic.filter(({ isWrite }) => isWrite);
   const reads = Map.groupBy(
     traffic.filter(({ isWrite }) => !isWrite),
@@ -36,7 +38,7 @@ export function createTimeline({ power, protocol, steps, traffic }: Transcript):
   let slept = 0;
 
   const end = (): number => borders.find((at) => at > since) ?? Number.POSITIVE_INFINITY;
-  const powerAt = (time: number): string | undefined => power.findLast(({ at }) => at <= time)?.state;
+  const powerAt = (time: number): string | undefined => (power.findLast(({ at }) => at <= time) ?? power[0])?.state;
   const isFailure = ({ answer }: Timed): boolean =>
     !answer || (protocol === "ipmi" ? answer.status !== 0 : answer.status >= 500 || [401, 429].includes(answer.status));
   const moveTo = (at: number): void => {

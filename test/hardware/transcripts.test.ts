@@ -24,7 +24,9 @@ test("a write that the transcript lacks is not proven", async () => {
 test("a value that the driver reads differently is reported", async () => {
   const transcript = readTranscript(join(folder, "ipmi-sim.json"));
   const steps = transcript.steps.filter(({ check }) => check === "power-state").map((step) => ({ ...step, expected: "off" }));
-  expect(await replay({ ...transcript, steps })).toEqual([expect.stringContaining('recorded as passed "off", but the replay is passed "on"')]);
+  expect(await replay({ ...transcript, steps })).toEqual([
+    expect.stringContaining('recorded as passed "off", but the replay is passed "on"'),
+  ]);
 });
 
 test("the answers follow the last write, in an order that was never recorded", async ({ onTestFinished }) => {

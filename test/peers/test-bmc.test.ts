@@ -35,10 +35,16 @@ async function testBmc(context: TestContext, flags: readonly string[], signalAt?
 }
 
 /** With WRITE_TRANSCRIPTS=1, the transcript replaces the one that is shipped. */
-async function expectPassed({ expect }: TestContext, ran: Awaited<ReturnType<typeof testBmc>>, name: string, secrets: RegExp): Promise<void> {
+async function expectPassed(
+  { expect }: TestContext,
+  ran: Awaited<ReturnType<typeof testBmc>>,
+  name: string,
+  secrets: RegExp,
+): Promise<void> {
   expect(ran.exit, ran.said).toBe(0);
   const transcript = readTranscript(ran.file);
-  for (const check of ["graceful-off", "power-on", "force-off", "repeat-off"] as const) expect(resultOf(transcript.steps, check)).toBe("passed");
+  for (const check of ["graceful-off", "power-on", "force-off", "repeat-off"] as const)
+    expect(resultOf(transcript.steps, check)).toBe("passed");
   expect(readFileSync(ran.file, "utf8")).not.toMatch(secrets);
   expect(await replay(transcript)).toEqual([]);
   if (process.env.WRITE_TRANSCRIPTS) copyFileSync(ran.file, join(folder, name));

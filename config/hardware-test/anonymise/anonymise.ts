@@ -47,7 +47,18 @@ export function anonymise(recorded: Recorded, { bmc, known = {}, simulator, sour
     });
   }
   const head = { format: transcriptFormat, lightsout: version, source, protocol: bmc.kind, ...present({ simulator }) } as const;
-  return { ...head, product, settings, steps: recorded.steps.map(withIdentity), power: recorded.power, traffic };
+  return { ...head, product, settings, steps: recorded.steps.map(withIdentity), power: recorded.power, traffic: withoutRepeats(traffic) };
+}
+
+/** Every act reads the system again. Without the repeats, a person has less to review. */
+function withoutRepeats(traffic: Transcript["traffic"]): Transcript["traffic"] {
+  const firsts = new Map<string, number>();
+  return traffic.map(({ answer, ...one }) => {
+    const json = JSON.stringify(answer ?? null);
+    const sameAs = firsts.get(json);
+    if (sameAs === undefined && json.length > 200) firsts.set(json, one.at);
+    return { ...one, ...present(sameAs === undefined ? { answer } : { sameAs }) };
+  });
 }
 
 function anonymousIdentity(identity: unknown, standIns: StandIns): Transcript["product"] & { serial?: string; uuid?: string } {
