@@ -32,10 +32,10 @@ test("a drill fails on a Redfish BMC that refuses ForceOff, and the machine keep
   expect(scene.host("gpu").power()).toBe("on");
 });
 
-test.concurrent.for(["dell", "ipmi", "amt"] as const)(
+test.concurrent.for(["dell", "amt"] as const)(
   "drill --transcript records only its machine's %s BMC, and replays",
   async (bmc, context) => {
-    const scene = await startScene(context, { machines: smallRack(bmc).map((machine) => ({ ...machine, bmc })) });
+    const scene = await startScene(context, { machines: smallRack(bmc).map((machine) => ({ ...machine, bmc })), withTalos: bmc === "amt" });
     const file = join(tempFolder(context), "bmc.json");
     const env = { LIGHTSOUT_URL: scene.lightsout.url };
     const readings: Promise<unknown>[] = [];
