@@ -8,7 +8,7 @@ import { fingerprintOf } from "#adapters/power/tls.ts";
 import { isTranscribed, type TranscribedKind, transcribedKinds } from "#adapters/power/transcript.ts";
 import { hostInUrl } from "#adapters/url-host.ts";
 import { Secret, shown } from "#adapters/values.ts";
-import { present } from "#events";
+import { present, shellWord } from "#events";
 import { keysOf, settingsOf } from "../init/device.ts";
 import { type Answer, isPlain, probe } from "../init/probe.ts";
 import { agrees, askFor, described, noTerminal } from "../init/questions.ts";
@@ -78,7 +78,7 @@ async function requireTrust(device: Answer, { pin, plain, terminal }: BmcTestOpt
     return;
   refuse(
     `The certificate of ${address} ${pin === undefined ? "is not trusted" : "is not the one in --pin"}`,
-    `Compare its fingerprint with the one on the BMC's own web page. If they are the same, use --pin ${fingerprint}`,
+    `Compare its fingerprint with the one on the BMC's own web page. If they are the same, use --pin ${shellWord(fingerprint)}`,
   );
 }
 
@@ -86,7 +86,7 @@ async function readPassword({ passwordEnv, passwordFile, terminal }: BmcTestOpti
   if (passwordEnv !== undefined && !/^[A-Za-z_]\w*$/.test(passwordEnv))
     // The text is not repeated, because it may be the password.
     throw new Failure("usage", "--password-env takes the name of an environment variable", {
-      hint: `For example: --password-env ${usual}`,
+      hint: `For example: --password-env ${shellWord(usual)}`,
     });
   const reference = passwordFile === undefined ? `\${env:${passwordEnv ?? usual}}` : `\${file:${passwordFile}}`;
   const found = readReference(reference, { env, folder: process.cwd() });

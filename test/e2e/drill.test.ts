@@ -32,23 +32,20 @@ test("a drill fails on a Redfish BMC that refuses ForceOff, and the machine keep
   expect(scene.host("gpu").power()).toBe("on");
 });
 
-test.concurrent.for(["dell", "amt"] as const)(
-  "drill --transcript records only its machine's %s BMC, and replays",
-  async (bmc, context) => {
-    const scene = await startScene(context, { machines: smallRack(bmc).map((machine) => ({ ...machine, bmc })), withTalos: bmc === "amt" });
-    const file = join(tempFolder(context), "bmc.json");
-    const env = { LIGHTSOUT_URL: scene.lightsout.url };
-    const readings: Promise<unknown>[] = [];
-    scene.host("gpu").onChange(() => readings.push(scene.call("GET", "/v1/machines?live=true").catch(() => undefined)));
-    const ran = await runCli(["drill", "gpu", "--force-off", "--transcript", file], { env }, () => "y");
-    await Promise.all(readings);
-    expect(ran.exit, ran.out + ran.err).toBe(0);
-    const transcript = readTranscript(file);
-    expect(transcript.source).toBe("drill");
-    for (const check of ["identity", "power-on", "force-off"] as const) expect(resultOf(transcript.steps, check)).toBe("passed");
-    const { serial, uuid } = scene.host("gpu").identity;
-    expect(readFileSync(file, "utf8")).not.toMatch(new RegExp(`${serial}|${uuid}|Box2|127\\.0`, "i"));
-    expect(await replay(transcript)).toEqual([]);
-    await expect(scene.call("POST", "/v1/machines/gpu/transcript/end", { id: "other" })).rejects.toThrow("LO_TRANSCRIPT_UNKNOWN");
-  },
-);
+test.concurrent.for(["dell", "amt"] as const)("drill --transcript records only its machine's %s BMC, and replays", async (bmc, context) => {
+  const scene = await startScene(context, { machines: smallRack(bmc).map((machine) => ({ ...machine, bmc })), withTalos: bmc === "amt" });
+  const file = join(tempFolder(context), "bmc.json");
+  const env = { LIGHTSOUT_URL: scene.lightsout.url };
+  const readings: Promise<unknown>[] = [];
+  scene.host("gpu").onChange(() => readings.push(scene.call("GET", "/v1/machines?live=true").catch(() => undefined)));
+  const ran = await runCli(["drill", "gpu", "--force-off", "--transcript", file], { env }, () => "y");
+  await Promise.all(readings);
+  expect(ran.exit, ran.out + ran.err).toBe(0);
+  const transcript = readTranscript(file);
+  expect(transcript.source).toBe("drill");
+  for (const check of ["identity", "power-on", "force-off"] as const) expect(resultOf(transcript.steps, check)).toBe("passed");
+  const { serial, uuid } = scene.host("gpu").identity;
+  expect(readFileSync(file, "utf8")).not.toMatch(new RegExp(`${serial}|${uuid}|Box2|127\\.0`, "i"));
+  expect(await replay(transcript)).toEqual([]);
+  await expect(scene.call("POST", "/v1/machines/gpu/transcript/end", { id: "other" })).rejects.toThrow("LO_TRANSCRIPT_UNKNOWN");
+});
