@@ -57,7 +57,7 @@ export function createScrubber(): Scrubber {
   };
   const add = (secret: string, depth: number): void => {
     if (secret.length < minLength) return;
-    for (const spelling of spellingsOf(secret)) for (const piece of piecesOf(spelling)) index(piece);
+    for (const spelling of spellingsOf(secret, pieceLength)) for (const piece of piecesOf(spelling)) index(piece);
     if (depth < maxDepth) for (const part of partsOf(secret)) addText(part.trim(), depth + 1);
   };
   const addText = (text: string, depth: number): void => {
@@ -100,16 +100,11 @@ function* piecesOf(text: string): Generator<string> {
   yield text.slice(-pieceLength);
 }
 
-function spellingsOf(secret: string): Set<string> {
-  // Base64 and hex are one word, which is hidden to its end.
-  const start = Buffer.from(secret.slice(0, pieceLength));
-  return new Set([
-    secret,
-    JSON.stringify(secret).slice(1, -1),
-    encodeURIComponent(secret.toWellFormed()),
-    start.toString("base64").replaceAll("=", "").slice(0, pieceLength),
-    start.toString("hex").slice(0, pieceLength),
-  ]);
+/** How programs may write a secret. `encoded` limits the length of base64 and hex, for a reader that hides a word to its end. */
+export function spellingsOf(secret: string, encoded = Number.POSITIVE_INFINITY): string[] {
+  const start = Buffer.from(secret.slice(0, encoded));
+  const inWords = [start.toString("base64").replaceAll("=", ""), start.toString("hex")].map((word) => word.slice(0, encoded));
+  return [...new Set([secret, JSON.stringify(secret).slice(1, -1), encodeURIComponent(secret.toWellFormed()), ...inWords])];
 }
 
 /** What a message may quote by itself: a line of a file, the credentials of a URL, or the value of a setting. */
