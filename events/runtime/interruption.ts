@@ -22,6 +22,12 @@ export interface MakeSafe {
   observe(act: PastAct, before: readonly Entry[], signal: AbortSignal): Promise<Observation>;
   /** Brings the machine into a safe state, and says how the run goes on. Every intent has its outcome by then. */
   conclude(run: Interrupted): Promise<Sequel>;
+  /**
+   * Returns what contradicts a person's report that the work is complete.
+   *
+   * @param report counts the run's reports, so that each gets a new reading
+   */
+  whyIncomplete?(run: Interrupted, report: number): Promise<string | undefined>;
   /** Removes the marks of a run whose work a person has reported as complete. */
   tidy(run: Interrupted): Promise<void>;
 }

@@ -11,6 +11,7 @@ import {
   pastActs,
   type Sequel,
   switchesOff,
+  upgradeRequested,
   waitsFor,
   whyNotReplayed,
 } from "#events";
@@ -21,6 +22,8 @@ import { bringBack, lastSwitch, takingDown } from "./bring-back.ts";
 import { observePast } from "./past-acts.ts";
 import { proveReturned, uncordon } from "./service.ts";
 import { outageAttempts, prefixed } from "./steps.ts";
+import { planUpgrade } from "./system-question.ts";
+import { runningNow, runsTarget } from "./talos.ts";
 
 type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
 
@@ -38,6 +41,7 @@ export function createMakeSafe(ports: Ports): MakeSafe {
     },
     observe: (act, before, signal) => observePast(act, before, ports, signal),
     conclude: (run) => (startsRuns(run.spec) ? concludeParent : conclude)(withPorts(run)),
+    whyIncomplete: (run, report) => whyNotUpgraded(withPorts(run), report),
     tidy: (run) => tidy(withPorts(run)),
   };
 }
@@ -149,6 +153,22 @@ async function concludeParent(run: Run): Promise<Sequel> {
   });
   if (failed !== null) return { is: "park", why: `These child runs did not succeed: ${failed}` };
   return await ((count > 0 ? finish(run) : undefined) ?? { is: "anew" });
+}
+
+/** A machine with the old Talos serves too, so only Talos itself can confirm that an upgrade is complete. */
+async function whyNotUpgraded({ event, machine, ports, spec, step }: Run, report: number): Promise<string | undefined> {
+  if (event.type !== upgradeRequested.type || !spec.acts.includes("upgrade")) return undefined;
+  const { version } = upgradeRequested.schema.parse(event.data);
+  const compare = async (signal: AbortSignal) => {
+    const now = await runningNow(machine, ports, signal);
+    const { target } = await planUpgrade(machine, { version }, ports, signal);
+    return !now.pending && { isUpgraded: runsTarget(now, target), running: now.version, wanted: target.version };
+  };
+  const seen = await step.until(`it runs the new system (${report})`, compare, { every: "5s", within: ports.policy.upgrade.within });
+  if (!seen) return `The upgrade cannot be verified: Talos on ${machine} does not answer, or has not confirmed its boot`;
+  if (seen.isUpgraded) return undefined;
+  const difference = seen.running === seen.wanted ? "without the declared schematic" : `instead of ${seen.wanted}`;
+  return `The upgrade is not complete: ${machine} runs Talos ${seen.running} ${difference}`;
 }
 
 /** The person's word is taken for the work, but a machine returns to service only when it is seen to serve. */

@@ -1,6 +1,7 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
+import type { SystemTarget } from "../rules/system-changes.ts";
 import { gracefulOff } from "./power.ts";
 
 type Asking = Pick<Ports, "talos">;
@@ -15,6 +16,9 @@ export type Running = {
   readonly stage: string;
   readonly ready: boolean;
 };
+
+export const runsTarget = (now: Running, { version, schematic }: SystemTarget): boolean =>
+  now.version === version && now.schematic === schematic && !now.pending;
 
 /** Asks Talos on the machine itself. */
 export async function runningNow(machine: string, { talos }: Asking, signal?: AbortSignal): Promise<Running> {

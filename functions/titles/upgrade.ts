@@ -11,6 +11,7 @@ export const upgradeTitles: TitleTable = {
     "install beside what runs": "Install the new Talos version",
     "its installer has ended": "Wait for the installer",
     "see what it comes up with": "Wait for the machine to boot",
+    "it runs the new system": "Verify the Talos version",
     "Talos rolls back": "Wait for Talos to roll back",
     "tell that it went back": "Report the rollback",
     "name the version in its configuration": "Set the version in the machine configuration",

@@ -139,6 +139,8 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   };
   const word = withValidApprovals(entries).findLast((entry) => entry.is === "word" && entry.step === restOfWork);
   if (word?.is === "word" && word.word === "happened") {
+    const why = await runtime.makeSafe.whyIncomplete?.(run, entries.filter(({ is }) => is === "word").length);
+    if (why !== undefined) return parkWithCommands(context, why);
     await runtime.makeSafe.tidy(run);
     return { kind: "finish", status: "ok", reason: `${word.who} confirmed that the work is complete` };
   }

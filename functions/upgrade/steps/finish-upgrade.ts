@@ -6,10 +6,10 @@ import { powerOn, stayOff } from "../../fragments/power.ts";
 import { untaint } from "../../fragments/service.ts";
 import { planUpgrade } from "../../fragments/system-question.ts";
 import { agentsInWords, agentsOn } from "../../fragments/takes-pods.ts";
-import { runningNow } from "../../fragments/talos.ts";
+import { runningNow, runsTarget } from "../../fragments/talos.ts";
 import { agentsIn, bootIdIn } from "../../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
-import { requireServing, runsTarget } from "./upgrade.ts";
+import { requireServing } from "./upgrade.ts";
 
 /** The result of an upgrade that succeeded, but without the requested cold boot. */
 export const notStartedCold = "it runs this version, but this run did not test a cold boot";

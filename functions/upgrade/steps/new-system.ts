@@ -6,11 +6,11 @@ import { hasFailed, installAndRestart, installSystem, lastInstaller, runningOrPe
 import { orBackInService, uncordon } from "../../fragments/service.ts";
 import { onlyIf } from "../../fragments/steps.ts";
 import { requireNoOtherChange } from "../../fragments/system-question.ts";
-import { type Running, reboot } from "../../fragments/talos.ts";
+import { type Running, reboot, runsTarget } from "../../fragments/talos.ts";
 import { answerOrReason } from "../../probes/lost.ts";
 import { installerStep } from "../../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
-import { runsTarget, type Started, type Target } from "./upgrade.ts";
+import type { Started, Target } from "./upgrade.ts";
 
 type Starting = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
 

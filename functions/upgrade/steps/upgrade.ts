@@ -3,7 +3,7 @@ import type { Ports } from "../../define.ts";
 import type { Sleep } from "../../fleet/records.ts";
 import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { untilItServes } from "../../fragments/service.ts";
-import type { Running } from "../../fragments/talos.ts";
+import { type Running, runsTarget } from "../../fragments/talos.ts";
 import type { SystemTarget } from "../../rules/system-changes.ts";
 import type { SystemPlan } from "../../rules/system-target.ts";
 import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
@@ -14,9 +14,6 @@ type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "hi
 
 /** What a machine should run. */
 export type Target = SystemTarget;
-
-export const runsTarget = (now: Running, { version, schematic }: Target): boolean =>
-  now.version === version && now.schematic === schematic && !now.pending;
 
 /** Whether an upgrade would install what the machine runs already. */
 export const isNeedless = (now: Running, { target, isOtherPlatform }: SystemPlan): boolean => runsTarget(now, target) && !isOtherPlatform;

@@ -301,6 +301,23 @@ describe("a recovery from a backup that has none of its acts, which a person rep
   });
 });
 
+test("an upgrade that is reported as complete stays parked and cordoned until its machine runs the new Talos", async () => {
+  const { box, clock, resume, verbs } = await hit(stories.upgrade, once('outcome "install beside what runs" done'));
+  const old = await resume("happened");
+  expect([old.status, box.node.unschedulable]).toEqual(["parked", true]);
+  expect(old.reason).toContain(`The upgrade is not complete: ${machine} runs Talos v1.13.9 instead of v1.14.0`);
+
+  box.press("off");
+  const silent = await resume("happened");
+  expect([silent.status, box.node.unschedulable]).toEqual(["parked", true]);
+  expect(silent.reason).toContain("The upgrade cannot be verified");
+
+  box.press("on", 20_000);
+  await clock.sleep(300_000);
+  expect([(await resume("happened")).reason, serves(box)]).toEqual(["ok: alice confirmed that the work is complete", true]);
+  expect(verbs().filter((verb) => verb !== "cordon")).toEqual(["upgrade"]);
+});
+
 test("an upgrade that begins anew after somebody has started its system returns the machine to service", async () => {
   const { box, clock, first, resume, verbs } = await hit(stories.upgrade, once('outcome "install beside what runs" done'));
   expect((await first()).reason).toContain("starts at the next boot");
