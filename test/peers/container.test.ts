@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
+import { forge, version } from "#test/deploy/forge.ts";
 import { shellBlocks } from "#test/docs/pages.ts";
 import { missing, namedPeer, peer } from "./peer.ts";
 
@@ -43,7 +44,7 @@ case $command in
   # Docker gives a read-only container no writable /tmp; podman would.
   compose) exec ${compose} --podman-run-args=--read-only-tmpfs=false "$@" ;;
   # The packages of this checkout are there already, but for the Node that may be among them.
-  build) exec podman build --isolation chroot --network host --format docker --layers=false --build-arg BASE=localhost/base \\
+  buildx) shift; exec podman build --isolation chroot --network host --format docker --layers=false --build-arg BASE=localhost/base \\
     --volume ${folder}/packages:/src/node_modules --volume ${folder}/none:/src/node_modules/.node "$@" ;;
   *) exec podman "$command" "$@" ;;
 esac
@@ -79,7 +80,10 @@ const runs =
 
 const [build = "", start = "", use = ""] = shellBlocks("docs/getting-started/install.md", "In a container");
 
-test.skipIf(!runs)("the commands in the docs on containers start a healthy Lightsout that can write only to its volume", async () => {
+test.skipIf(!runs)("the image of a release, started as the docs say, is healthy and can write only to its volume", async () => {
+  // One build is slow enough, so the release's build stands in for the page's.
+  expect(build).toBe("docker build --file deploy/Dockerfile --tag lightsout .\n");
+  const variables = Object.entries({ ...forge, PLATFORMS: `linux/${process.arch === "x64" ? "amd64" : process.arch}` });
   const said = await onContainerHost(`
 cat > ${folder}/site/lightsout.yaml <<'END'
 site: home
@@ -87,7 +91,9 @@ snapshots: { to: ./snapshots }
 machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }
 END
 export BMC_PASSWORD='se$cr #et'
-{ ${build}
+image=$(${variables.map((one) => one.join("=")).join(" ")} .ci/release image)
+podman image inspect "$image" --format '{{.RepoTags}} {{index .Labels "org.opencontainers.image.source"}}'
+{ docker tag "$image" lightsout
 ${start}
 container=$(podman ps --quiet)
 until podman healthcheck run $container; do sleep 1; done
@@ -98,6 +104,7 @@ podman exec $container node -p 'process.getuid() + " " + process.env.BMC_PASSWOR
 docker compose down >&2
 podman image inspect lightsout localhost/base --format 'size {{.Size}}'
 `);
+  expect(said).toContain(`[ghcr.io/some-owner/lightsout:${version}] https://forge.example/Some-Owner/Lightsout`);
   expect(said).toMatch(/^desk-01 +no Node/m);
   expect(said).toContain("Lightsout 0.6.0 is running at http://127.0.0.1:7480 and is healthy");
   expect(said.match(/Read-only file system/g)).toHaveLength(2);
