@@ -1,11 +1,11 @@
 import { existsSync, type Stats } from "node:fs";
-import { chmod, chown, lstat, readdir, stat, writeFile } from "node:fs/promises";
+import { chmod, chown, lstat, readdir, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { isScalar } from "yaml";
 import { Failure } from "#adapters/cli/mod.ts";
 import type { ConfigCopy } from "#adapters/cli/shell.ts";
-import { readTextSync } from "#adapters/files/read.ts";
-import { listed, messageOf } from "#events";
+import { readBytesSync, readTextSync } from "#adapters/files/read.ts";
+import { listed, messageOf, shellWord } from "#events";
 import { copyTree, isInside, needsOfFunctions } from "./copy-functions.ts";
 import { parseWritten } from "./init/edit.ts";
 import { loadConfig, parseConfig } from "./load.ts";
@@ -16,17 +16,23 @@ import { type Environment, referredFile } from "./schema/secret.ts";
 /** What `ProtectHome` and `PrivateTmp` of the unit hide. */
 const hiddenFolders = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 
-/**
- * `lightsout config copy`: copies a configuration and its files into the folder of the service, readable for that folder's group. Writes
- * `lightsout.yaml` last, so a copy that has failed can be repeated.
- */
+/** `lightsout config copy`: copies a configuration and its files into the folder of the service, readable for that folder's group. */
 export async function copyConfig(asked: { config: string; folder: string }, env: Environment): Promise<ConfigCopy> {
   const target = resolve(asked.folder);
   const copy = join(target, "lightsout.yaml");
   if (!existsSync(target))
-    throw new Failure("failed", `${target} does not exist`, { hint: "Create it as docs/getting-started/install.md shows" });
+    throw new Failure("failed", `${target} does not exist`, { hint: "Create it, or use: lightsout service install" });
   if (existsSync(copy))
     throw new Failure("failed", `${copy} already exists and was not overwritten`, { hint: "Edit it, or remove it first" });
+  const { write, ...result } = prepareCopy(asked, env);
+  await write();
+  return result;
+}
+
+/** Checks a copy, and changes nothing. `write` needs the folder, and writes `lightsout.yaml` last, so a copy that has failed can be repeated. */
+export function prepareCopy(asked: { config: string; folder: string }, env: Environment): ConfigCopy & { write(): Promise<void> } {
+  const target = resolve(asked.folder);
+  const copy = join(target, "lightsout.yaml");
   const references = new Set<string>();
   // Offline, because root copies files that belong to another user.
   const options = { env, offline: { onReference: (text: string) => void references.add(text) } };
@@ -48,11 +54,10 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
     copies.set(`copied.${keys[1]}`, path);
     text = withValue(text, keys, `./copied.${keys[1]}`);
   }
-  const owner = await stat(target);
-  for (const [name, path] of copies) await copyTree(path, join(target, name)).catch(failed);
-  for (const top of new Set(copies.keys().map((name) => name.split(sep)[0] ?? name))) await share(join(target, top), owner).catch(failed);
 
-  const named = filesOf(parseConfig(text, { ...options, file: copy, folder: target }), target);
+  const table = resolve(inventory.file);
+  const csv = table !== file && isInside(source, table) && { csv: readBytesSync(table, "inventory") };
+  const named = filesOf(parseConfig(text, { ...options, ...csv, file: copy, folder: target }), target);
   // A path such as ../ca.pem means another file from there.
   const isLost = (path: string): boolean => !isInside(target, path) && (!before.has(path) || isHidden(path));
   const lost = named.filter(isLost);
@@ -61,9 +66,15 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
       hint: `Move each file into ${source}, give it a relative path in ${asked.config}, and try again`,
     });
   }
-  await writeFile(join(target, "secrets.env"), secrets, { mode: 0o600, flag: "a" }).catch(failed);
-  await writeFile(copy, text, { mode: 0o600, flag: "wx" }).catch(failed);
-  await share(copy, owner).catch(failed);
+  const write = async (): Promise<void> => {
+    const owner = await stat(target);
+    for (const [name, path] of copies) await copyTree(path, join(target, name));
+    for (const top of new Set(copies.keys().map((name) => name.split(sep)[0] ?? name))) await share(join(target, top), owner);
+    await writeFile(join(target, "secrets.env"), secrets, { mode: 0o600, flag: "a" });
+    await writeFile(`${copy}.partial`, text, { mode: 0o600 });
+    await share(`${copy}.partial`, owner);
+    await rename(`${copy}.partial`, copy);
+  };
   const { store } = config;
   const files = ["lightsout.yaml", "secrets.env", ...copies.keys()];
   const unset = needs.variables.filter((name) => !variablesIn([...references]).includes(name));
@@ -74,12 +85,14 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
   ];
   return {
     files,
+    write: () => write().catch(failed),
     ...(store.kind === "embedded" && existsSync(store.path) && { store: store.path }),
     ...(warnings.length > 0 && { warnings }),
   };
 }
 
-const isHidden = (path: string): boolean => hiddenFolders.some((folder) => isInside(folder, path));
+/** Whether the service cannot see a path, whatever its mode. */
+export const isHidden = (path: string): boolean => hiddenFolders.some((folder) => isInside(folder, path));
 
 /** The files that `init` finds in a home folder. */
 const loginsOf = ({ cluster, talos }: Config): { keys: readonly [string, string]; path: string | undefined }[] => [
@@ -101,7 +114,7 @@ function environmentFile(references: readonly string[], env: Environment): strin
   const missing = names.filter((name) => !Object.hasOwn(env, name) || !env[name]);
   if (missing.length > 0)
     throw new Failure("failed", `Missing environment variables: ${listed(missing)}`, {
-      hint: "Export each in this shell; sudo does not pass them on",
+      hint: `Export each in this shell. With sudo, pass them on: sudo --preserve-env=${shellWord(names.join(","))}`,
     });
   return names.map((name) => `${name}="${env[name]?.replace(/["\\`$]/g, "\\$&")}"\n`).join("");
 }
@@ -116,5 +129,5 @@ async function share(path: string, owner: Pick<Stats, "uid" | "gid">): Promise<v
 }
 
 function failed(error: unknown): never {
-  throw new Failure("failed", `The copy failed: ${messageOf(error)}`, { hint: "Run this command as root" });
+  throw new Failure("failed", `The copy failed: ${messageOf(error)}`, { hint: "Run this command as root, and check the free space" });
 }

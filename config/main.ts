@@ -78,6 +78,14 @@ const cli = createCli({
     const { copyConfig } = await import("./copy.ts");
     return copyConfig(asked, process.env);
   },
+  async installService(options) {
+    const [{ installService }, { thisHost }] = await Promise.all([import("./service/install.ts"), import("./service/host.ts")]);
+    return installService(options, thisHost(process.env));
+  },
+  async shippedFiles() {
+    const { shippedFiles } = await import("./shipped-files.ts");
+    return shippedFiles();
+  },
   async record(asked) {
     const { record } = await import("./doctor/record.ts");
     return record(asked, process.env);

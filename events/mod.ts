@@ -1,7 +1,7 @@
 export type { ActCode } from "./act-code.ts";
 export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./attention/acceptances.ts";
 export { byHand } from "./attention/advice.ts";
-export { type Action, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./attention/command.ts";
+export { type Action, applyManifest, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { kindOfEntry, offersCommand } from "./attention/entry.ts";
 export { findProblemHelp, helpLines, type ProblemHelp } from "./attention/help/mod.ts";

@@ -11,6 +11,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     import: async () => (await import("./commands/import.ts")).importCommand,
     doctor: async () => (await import("./commands/doctor.ts")).doctorCommand,
     serve: async () => (await import("./commands/serve.ts")).serveCommand,
+    service: async () => (await import("./commands/service.ts")).serviceCommand,
     "login logout sites": async () => (await import("./commands/login.ts")).loginCommands,
   },
   Status: {
@@ -76,6 +77,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     sessions: async () => (await import("./commands/sessions.ts")).sessionsCommand,
     notify: async () => (await import("./commands/notify.ts")).notifyCommand,
     support: async () => (await import("./commands/support.ts")).supportCommand,
+    file: async () => (await import("./commands/file.ts")).fileCommand,
     nkey: async () => (await import("./commands/nkey.ts")).nkeyCommand,
     openapi: async () => (await import("./commands/openapi.ts")).openapiCommand,
     "completion complete": async () => (await import("./commands/completion.ts")).completionCommands,

@@ -7,6 +7,7 @@ import type { Exit } from "./failure.ts";
 import type { Line } from "./layout.ts";
 import type { LogLevel } from "./log-levels.ts";
 import type { Replacement, ReplaceOptions } from "./replace-hooks.ts";
+import type { ServiceOptions, ServiceResult } from "./service-hooks.ts";
 import type { StoreHooks } from "./store-hooks.ts";
 import type { SupportOptions, SupportResult } from "./support-hooks.ts";
 import type { AddedToken, TokenEntry } from "./token-hooks.ts";
@@ -30,6 +31,10 @@ export interface CliHooks {
   checkFile?(asked: { readonly config: string; readonly machine?: string }): Promise<FileCheck>;
   /** Copies a configuration with its files and secrets into the folder of a service. */
   copyConfig?(asked: { readonly config: string; readonly folder: string }): Promise<ConfigCopy>;
+  /** Sets up the systemd service, or updates it to this installation. */
+  installService?(options: ServiceOptions): Promise<ServiceResult>;
+  /** The manifests and examples of the package: the text of each, by its path in the package. */
+  shippedFiles?(): Promise<ReadonlyMap<string, string>>;
   /** Links this installation into a functions folder. `linked` is false if npm has already installed it there. */
   linkFunctions?(folder: string): Promise<{ readonly linked: boolean }>;
   /** Saves what a machine's BMC answers to reads. */

@@ -26,7 +26,7 @@ async function longhornRecords(readObjects: ReadObjects, only?: string, signal?:
     // An earlier release's role lacks this permission, which matters only where Longhorn is installed.
     if (!(await readObjects(`/apis/longhorn.io/v1beta2/volumes${query}`, signal))) return [];
     throw new LightsoutError("LO_STORAGE", "Lightsout may not list nodes.longhorn.io", {
-      hint: "kubectl apply -f deploy/kubernetes/rbac.yaml",
+      hint: "lightsout file rbac.yaml | kubectl apply -f -",
     });
   }
 }

@@ -47,7 +47,7 @@ export async function readOtherLayouts(
   const why = `Lightsout cannot tell which Nodes have the data of the Longhorn volume ${listed(names)}`;
   const fix = shards
     ? "Move the data to a replicated volume, or upgrade Lightsout"
-    : "Allow Lightsout to list shards: kubectl apply -f deploy/kubernetes/rbac.yaml";
+    : "Allow Lightsout to list shards: lightsout file rbac.yaml | kubectl apply -f -";
   return { sharded, unlocated: { volumes: unknown.map(nameOf), why, fix } };
 }
 

@@ -202,7 +202,7 @@ async function lostByLonghorn(readObjects: ReadObjects, node: string, signal?: A
       : undefined;
   } catch (error) {
     if (refusal(error)?.status !== 403) throw error;
-    return "Longhorn may lose its settings, and Lightsout lacks permission to read them: kubectl apply -f deploy/kubernetes/rbac-scale.yaml";
+    return "Longhorn may lose its settings, and Lightsout lacks permission to read them: lightsout file rbac-scale.yaml | kubectl apply -f -";
   }
 }
 

@@ -81,7 +81,7 @@ export async function playFunctions(lab: Lab, ntfy: LabNtfy, say: Say): Promise<
   const before = { bootId: host.bootId(), on: host.count.on };
   const body = JSON.stringify({ type: name, data: { machine } });
   say(`A monitor sends POST /v1/events ${body}`);
-  say(`That starts the function in deploy/functions/${name}.ts`);
+  say(`That starts the function that \`lightsout file ${name}.ts\` prints`);
   const response = await fetch(`${lab.lightsout.url}/v1/events`, { method: "POST", headers: { "content-type": "application/json" }, body });
   if (!response.ok) throw new LightsoutError("LO_FUNCTION", `The lab refused the event: ${await response.text()}`);
   const { runs } = (await response.json()) as { runs: [string] };

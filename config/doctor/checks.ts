@@ -30,10 +30,10 @@ async function judge(what: string, check: Check, cluster: KubernetesCluster, sig
   };
   if (isJobCheck(check)) {
     const template = readJobTemplate(check.job);
-    if (typeof template === "string") return failure(what, template, "Compare it with deploy/checks/gpu-load.yaml");
+    if (typeof template === "string") return failure(what, template, "Compare it with the example: lightsout file gpu-load.yaml");
     const { namespace } = template;
-    const elsewhere = namespace === usualJobNamespace ? "" : `, with ${namespace} in place of ${usualJobNamespace}`;
-    return await granted(jobPermissions(namespace), `kubectl apply -f deploy/kubernetes/rbac-checks.yaml${elsewhere}`);
+    const renamed = namespace === usualJobNamespace ? "" : ` | sed ${shellWord(`s/${usualJobNamespace}/${namespace}/g`)}`;
+    return await granted(jobPermissions(namespace), `lightsout file rbac-checks.yaml${renamed} | kubectl apply -f -`);
   }
   const { apiVersion, kind } = check.objects;
   const right = await cluster.rightToRead(check.objects, signal);

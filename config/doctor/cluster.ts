@@ -9,7 +9,7 @@ import {
 } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts";
 import type { NodeView, ServiceView } from "#adapters/cluster/port.ts";
-import { commandText, systemClock } from "#events";
+import { applyManifest, commandText, systemClock } from "#events";
 import { renewKubeconfig } from "../login-expiry.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
@@ -34,7 +34,9 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
   if (file === undefined) {
     const seen = "no cluster is configured, so Lightsout cannot detect unresponsive machines or drain Nodes";
     return {
-      findings: [warning("kubeconfig", seen, "Set cluster.kubeconfig, using the account in deploy/kubernetes/rbac.yaml")],
+      findings: [
+        warning("kubeconfig", seen, "Set cluster.kubeconfig. lightsout init --cluster creates an account and writes its kubeconfig"),
+      ],
       absent: true,
       now,
     };
@@ -103,7 +105,7 @@ async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Pro
   if ("error" in has) return broken("GPU pods", has.error);
   if (has.found) return ok("GPU pods", "a machine with a faulty GPU rejects new GPU pods, but still accepts other pods");
   const seen = "without the policy for GPU pods, a machine with a faulty GPU accepts no new pods at all";
-  return warning("GPU pods", seen, "kubectl apply -f deploy/kubernetes/gpu-pods.yaml");
+  return warning("GPU pods", seen, "lightsout file gpu-pods.yaml | kubectl apply -f -");
 }
 
 /** What a site loses without the permissions that Lightsout can do without. */
@@ -141,7 +143,7 @@ async function checkPermissions(
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));
   const lacking = needed.filter((_, index) => !answers[index]);
-  const files = [...new Set(lacking.map(manifestOf))].map((file) => `kubectl apply -f ${file}`).join("; ");
+  const files = [...new Set(lacking.map(manifestOf))].map(applyManifest).join("; ");
   const byLoss = Map.groupBy(lacking, ({ only }) => only && losses[only]);
   if (lacking.length > 0 && !byLoss.has(undefined)) {
     const seen = [...byLoss].map(([loss, some]) => `${loss} without: ${some.map(describePermission).join(", ")}`);
@@ -156,11 +158,7 @@ async function checkPermissions(
   }
   if (!administrator) return ok("permissions", `all ${needed.length} needed permissions are granted`);
   const seen = "this account has full access to the cluster, including all secrets";
-  return warning(
-    "permissions",
-    seen,
-    "A kubeconfig for the account in deploy/kubernetes/rbac.yaml is enough: lightsout init --cluster writes one",
-  );
+  return warning("permissions", seen, "A kubeconfig for Lightsout's own service account is enough: lightsout init --cluster writes one");
 }
 
 function describeNodes(nodes: readonly NodeView[]): Finding {

@@ -42,7 +42,9 @@ export async function checkDependencies(
   });
   const unresolved = hosts.filter((host) => resolver.failureOf(host) !== undefined);
   const ofNames = warning("DNS", `not checked, because the lookup fails: ${listed(unresolved)}`, "Check these names, and this host's DNS");
-  const unread = cluster.nodes ? "Services were not compared: apply deploy/kubernetes/rbac.yaml" : "Nodes and Services were not compared";
+  const unread = cluster.nodes
+    ? "Services were not compared: lightsout file rbac.yaml | kubectl apply -f -"
+    : "Nodes and Services were not compared";
   const limit = cluster.services ? "a proxy or a DNS forwarder can hide one" : unread;
   const summary = `${found.length > 0 ? "no other" : "no"} dependency on the cluster was found; ${limit}`;
   return [...found, ...(unresolved.length > 0 ? [ofNames] : []), ok("addresses", summary)];

@@ -15,7 +15,7 @@ export async function checkNatsTriggers(config: Config): Promise<Finding[]> {
   if (!config.nats.operatorEvents) return found;
   if (!connection.auth && !connection.tls?.cert) {
     const seen = "the server needs no login, so anybody who reaches it can read the tokens of programs";
-    found.push(warning("login", seen, "Configure users on the server, as in deploy/nats/nats-server.conf"));
+    found.push(warning("login", seen, "Configure users on the server, as in the example: lightsout file nats-server.conf"));
   }
   if (!config.http.tokens.some(({ program, role }) => program && role !== "viewer"))
     found.push(warning("tokens", "no program's token has the role operator", "Create one with `lightsout token --program`"));

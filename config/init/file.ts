@@ -157,7 +157,7 @@ const usualBlank = `site: default                    # part of every event subje
 trust: observe                   # observe: only report; ask: require approval; auto: act automatically
 
 # cluster:                       # required to detect unresponsive machines
-#   kubeconfig: ~/.kube/config   # for the account in deploy/kubernetes/rbac.yaml
+#   kubeconfig: ~/.kube/config   # for the account in \`lightsout file rbac.yaml\`
 
 # A machine may also have: role: control-plane (default: worker), pool, gpus, rack, and node (its Kubernetes Node, if the name differs).
 machines:

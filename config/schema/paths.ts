@@ -205,7 +205,7 @@ export function contentProblems(config: Config): readonly Finding[] {
 
 function flawOfJob(path: string): AccessTrouble | undefined {
   const template = readJobTemplate(path);
-  return typeof template === "string" ? { message: template, fix: "Compare it with deploy/checks/gpu-load.yaml" } : undefined;
+  return typeof template === "string" ? { message: template, fix: "Compare it with the example: lightsout file gpu-load.yaml" } : undefined;
 }
 
 function isThere(path: string, what: "file" | "folder"): boolean {

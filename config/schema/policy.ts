@@ -81,7 +81,7 @@ export const policies = {
   serving: choice(["report", "approve"])
     .prefault("report")
     .describe(
-      "Kubelet serving certificate requests: report them, or approve those that Talos confirms (requires deploy/kubernetes/rbac-approve.yaml).",
+      "Kubelet serving certificate requests: report them, or approve those that Talos confirms (requires the role in `lightsout file rbac-approve.yaml`).",
     ),
   approvals: section({
     wipes: whoAgrees.describe("Who may approve operations that wipe a machine's disks: rebuild, install, bootstrap, restore."),

@@ -1,4 +1,4 @@
-# Times a fixed amount of work, to find a processor that is stuck at its lowest clock. It needs deploy/kubernetes/rbac-checks.yaml.
+# Times a fixed amount of work, to find a processor that is stuck at its lowest clock. It needs `lightsout file rbac-checks.yaml`.
 # In lightsout.yaml:
 #
 #   defaults:

@@ -1,4 +1,4 @@
-# A check Job that load-tests NVIDIA GPUs. Requires deploy/kubernetes/rbac-checks.yaml. In lightsout.yaml:
+# A check Job that load-tests NVIDIA GPUs. Requires `lightsout file rbac-checks.yaml`. In lightsout.yaml:
 #
 #   pools:
 #     gpu:

@@ -41,6 +41,10 @@ export const fenceCommand = (machine: string): Action => lightsout("power off", 
 /** A command of another program, such as `program("kubectl", "uncordon", node)`. */
 export const program = (...words: readonly string[]): Command => ({ words });
 
+/** The command line that applies a manifest of the package, from any folder. The manifest is given by its name or its path. */
+export const applyManifest = (manifest: string): string =>
+  `lightsout file ${shellWord(manifest.slice(manifest.lastIndexOf("/") + 1))} | kubectl apply -f -`;
+
 /** Whether the command is one of Lightsout's own. */
 export const isAction = (command: Command | undefined): command is Action => command !== undefined && "verb" in command;
 

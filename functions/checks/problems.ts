@@ -22,7 +22,7 @@ export function checkProblems(records: readonly MachineChecks[]): Problem[] {
         why: `${machine}: ${seen}`,
         hands: hasFailed
           ? "Fix the cause, and check again. Until then, cordon the Node if it must not take pods"
-          : "Fix the check or its permissions, and check again. Jobs need deploy/kubernetes/rbac-checks.yaml",
+          : "Fix the check or its permissions, and check again. For Jobs, run: lightsout file rbac-checks.yaml | kubectl apply -f -",
         commands: [lightsout("check", machine, "--only", name)],
       },
     ];

@@ -83,7 +83,9 @@ export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "g
     const { machine } = record;
     const cards = setAside(record);
     const names = cards.map(({ address, serial }) => (serial ? `${address} (serial ${serial})` : address)).join(", ");
-    const rest = tainted.has(machine) ? "no new pods at all, because deploy/kubernetes/gpu-pods.yaml was not applied" : "no new GPU pods";
+    const rest = tainted.has(machine)
+      ? "no new pods at all, because the policy in `lightsout file gpu-pods.yaml` was not applied"
+      : "no new GPU pods";
     return {
       kind: "gpu-aside",
       subject: machine,

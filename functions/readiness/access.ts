@@ -1,5 +1,6 @@
 import { wrongDateRemedy } from "#adapters/os/port.ts";
 import {
+  applyManifest,
   type Controller,
   DeviceError,
   encodeToken,
@@ -8,7 +9,6 @@ import {
   lightsout,
   type Problem,
   problemId,
-  program,
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -61,7 +61,7 @@ async function checkKubernetes({ cluster }: AccessPorts, host: string, signal: A
     return [{ ...common, what, hands: "Replace the file set in cluster.kubeconfig", commands: [lightsout("doctor")] }];
   }
   const what = `Lightsout on ${host} lacks RBAC permissions in Kubernetes${blocksRecovery ? ", so it cannot recover machines" : ""}`;
-  return [{ ...common, what, commands: [program("kubectl", "apply", "-f", "deploy/kubernetes/rbac.yaml"), lightsout("doctor")] }];
+  return [{ ...common, what, commands: [{ text: applyManifest("rbac.yaml") }, lightsout("doctor")] }];
 }
 
 /** Ready machines if the cluster shows any, and control planes first. */

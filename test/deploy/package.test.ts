@@ -2,9 +2,12 @@
 
 import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadAssets } from "#adapters/dashboard/assets.ts";
+import { canBoot, inBootedHost } from "#test/peers/booted-host.ts";
+import { peerFor } from "#test/peers/peer.ts";
+import { forge, version } from "./forge.ts";
 import { node, read, root, runIn } from "./install.ts";
 
 const page = read("docs/how-to/write-a-function.md");
@@ -14,11 +17,12 @@ const files = [...page.matchAll(/^```ts\n\/\/ (own\/\S+)\n([\s\S]*?)^```$/gm)].m
 const home = mkdtempSync(join(tmpdir(), "lightsout package-"));
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
+const packed = `lightsout-${version}.tgz`;
+
 const run = (file: string, args: readonly string[], cwd = home) => runIn(cwd, file, args);
 
 beforeAll(async () => {
-  const { stdout } = await run("npm", ["pack", "--silent", "--pack-destination", home], root);
-  const packed = stdout.trim();
+  await runIn(home, join(root, ".ci/release"), ["package", "."], forge);
   expect(read("README.md")).toContain(`npm install --global ./${packed}\n`);
 
   // With the versions of the checkout, npm takes every package from the cache that `npm ci` filled.
@@ -49,6 +53,44 @@ test("an installed package runs the demo, which ends with its proof and prints n
   });
   expect(result.hardwareMs).toBeGreaterThan(90_000);
   expect(result.wasteMs).toBeGreaterThanOrEqual(0);
+});
+
+test("the checksum of the release is that of the package", async () => {
+  expect((await run("sha256sum", ["--check", "SHA256SUMS"])).stdout).toBe(`${packed}: OK\n`);
+});
+
+test("it prints its manifests in a folder that has none", async () => {
+  const { stdout } = await run("sh", ["-c", "node_modules/.bin/lightsout file rbac.yaml | cat"]);
+  expect(stdout).toBe(read("deploy/kubernetes/rbac.yaml"));
+});
+
+test("it sets up its service, which needs a Node outside the home folders, and restarts it only after an upgrade", async (context) => {
+  const nspawn = peerFor(context, "systemd-nspawn", "systemd-container");
+  if (!(await canBoot(nspawn))) return context.skip("this host cannot boot a container");
+  const prefix = dirname(dirname(realpathSync(node)));
+  const out = await inBootedHost(
+    nspawn,
+    `mkdir -p /root/.nvm /opt/node "/opt/100% mine" /root/site && cd /root/site
+mount --bind ${prefix} /root/.nvm && mount --bind ${prefix} /opt/node
+cp -a /opt/lightsout/node_modules "/opt/100% mine/" && chmod -R a+rX "/opt/100% mine"
+echo 'machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }' > lightsout.yaml
+install() { "$1/bin/node" "/opt/100% mine/node_modules/.bin/lightsout" service install > "/out/$2" 2>&1; echo "exit $?" >> "/out/$2"; }
+install /root/.nvm nvm
+install /opt/node first
+install /opt/node second
+touch "/opt/100% mine/node_modules/lightsout/config/bin.js"
+install /opt/node upgraded
+echo 'machines: 5' > /etc/lightsout/lightsout.yaml && systemctl stop lightsout
+install /opt/node broken`,
+    home,
+  );
+  expect(out.get("nvm")).toMatch(/cannot start Node.js from \/root\/.nvm\/bin\/node.*exit 1/s);
+  expect(out.get("first")).toMatch(/^Run useradd .*The service is running\..*exit 0/s);
+  expect(out.get("second")).toMatch(/Nothing was changed\nexit 0/);
+  expect(out.get("upgraded")).toMatch(
+    /^Note: .*\nRun systemctl daemon-reload\nRun systemctl restart lightsout\nThe service is running\..*\n.*\nexit 0/,
+  );
+  expect(out.get("broken")).toMatch(/lightsout.yaml:1:.*The service exited while it was starting.*exit 1/s);
 });
 
 test("it has the whole dashboard, and loads it without a warning", async () => {

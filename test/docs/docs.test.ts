@@ -187,7 +187,7 @@ function commands(): string[] {
       .replaceAll("<pool>", "worker")
       .replaceAll("<run>", "0000")
       .replace(/ happened\|.*$/, " happened")
-      .replace(/ > \S+$/, "")
+      .replace(/ [>|] .*$/, "")
       .replaceAll("…", "now")
       .replace(/^events --follow/, "events")
       .trim(),

@@ -1,7 +1,7 @@
 // @module-tag peer
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -20,7 +20,6 @@ test("the commands on the page on NATS start three workers on one server", async
   if (program === undefined) return context.skip("there is no nats-server");
   const folder = mkdtempSync(join(tmpdir(), "lightsout-nats-page-"));
   context.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  symlinkSync(join(root, "deploy"), join(folder, "deploy"));
   writeFileSync(join(folder, "lightsout"), `#!/bin/sh\nexec "${process.execPath}" "${root}config/main.ts" "$@"\n`, { mode: 0o700 });
   execFileSync("sh", ["-euc", first("sh")], {
     cwd: folder,

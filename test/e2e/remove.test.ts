@@ -26,8 +26,8 @@ test("the how-to removes a running control plane and a dead storage worker", asy
   const follow = async (heading: string, machine: string): Promise<string> => {
     let output = "";
     for (const line of shellBlocks("docs/how-to/remove-a-machine.md", heading).join("").trim().split("\n")) {
-      if (line.startsWith("kubectl")) {
-        for (const [resource, object] of readManifests(line.replace("kubectl apply -f deploy/kubernetes/", ""))) kube.put(resource, object);
+      if (line.endsWith("| kubectl apply -f -")) {
+        for (const [resource, object] of readManifests(words(line)[2] ?? "")) kube.put(resource, object);
       } else if (line.includes("<run>")) {
         const run = /lightsout approve (\w+)/.exec(output)?.[1] ?? expect.unreachable(output);
         const approveUntilEnd = async () => {
@@ -47,7 +47,7 @@ test("the how-to removes a running control plane and a dead storage worker", asy
   };
 
   kube.remove("clusterrolebindings", "lightsout-scale");
-  expect(await cli("lightsout remove cp-03 --wait")).toMatch(/delete nodes.*kubectl apply -f deploy\/kubernetes\/rbac-remove.yaml/);
+  expect(await cli("lightsout remove cp-03 --wait")).toMatch(/delete nodes.*lightsout file rbac-remove.yaml \| kubectl apply -f -/);
   expect(kube.node("cp-03").spec.unschedulable).toBeFalsy();
   expect(await follow("Remove a running machine", "cp-03")).toContain("Its system disk was wiped. Delete cp-03 from lightsout.yaml");
 

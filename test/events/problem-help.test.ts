@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
 import { longestText } from "#adapters/chat/port.ts";
 import { createCli, exitCodes } from "#adapters/cli/mod.ts";
@@ -6,7 +5,6 @@ import { type ProblemKind, renderProblem } from "#events";
 import { helpLines, problemHelp } from "#events/attention/help/mod.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { startPeople, textOf } from "#test/adapters/notify/site.ts";
-import { root } from "#test/docs/pages.ts";
 import { words } from "#test/docs/transcript.ts";
 
 const entries = Object.entries(problemHelp);
@@ -46,12 +44,16 @@ test("attention prints the pointer", async () => {
   expect(text).toContain("Help: lightsout help problem lost");
 });
 
-test("the CLI understands every command in the entries, and their files exist", async () => {
+test("the CLI understands every command in the entries", async () => {
   const commands = new Set(entries.flatMap(([, { steps }]) => steps.flatMap(({ command }) => command ?? [])));
   for (const command of commands) {
-    for (const file of command.match(/deploy\/\S+/g) ?? []) expect.soft(existsSync(new URL(file, root)), file).toBe(true);
     if (!command.startsWith("lightsout ")) continue;
-    const { code, text } = await run(command.replace("<version>", "v1.34.1").replace(/<\w+>/g, "abcdef012345"));
+    const { code, text } = await run(
+      command
+        .replace(/ \| .*/, "")
+        .replace("<version>", "v1.34.1")
+        .replace(/<\w+>/g, "abcdef012345"),
+    );
     expect.soft(code, `${command}: ${text}`).not.toBe(exitCodes.usage.code);
   }
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
-const program = new URL("../../", import.meta.url).pathname;
+const checkout = new URL("../../", import.meta.url).pathname;
 const trees = ["/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"];
 
 /** Run in a mount namespace of its own, so that nothing of it is left on this host. $1: a folder, $2: the program, $3: the name, $4: nspawn. */
@@ -36,10 +36,10 @@ ExecStopPost=/bin/systemctl --no-block poweroff
 `;
 
 /**
- * Boots a throwaway copy of this host with systemd, with no network but its loopback and with this project in /opt/lightsout, and runs a bash
+ * Boots a throwaway copy of this host with systemd, with no network but its loopback and with `program` in /opt/lightsout, and runs a bash
  * script in it as root. Returns the files that the script left in /out, by name. Needs root, outside of most containers.
  */
-export async function inBootedHost(nspawn: string, script: string): Promise<ReadonlyMap<string, string>> {
+export async function inBootedHost(nspawn: string, script: string, program = checkout): Promise<ReadonlyMap<string, string>> {
   const folder = await mkdtemp(join(tmpdir(), "lightsout-host-"));
   const name = folder.slice(folder.lastIndexOf("/") + 1).toLowerCase();
   try {
@@ -56,3 +56,9 @@ export async function inBootedHost(nspawn: string, script: string): Promise<Read
     await rm(folder, { recursive: true, force: true });
   }
 }
+
+export const canBoot = (nspawn: string): Promise<boolean> =>
+  inBootedHost(nspawn, "true").then(
+    () => true,
+    () => false,
+  );

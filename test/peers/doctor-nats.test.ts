@@ -114,7 +114,7 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     expect(one(everybody, "store", "rights")).toMatchObject({
       result: "warning",
       seen: expect.stringContaining("without logging in"),
-      todo: expect.stringContaining("deploy/nats/nats-server.conf"),
+      todo: expect.stringContaining("lightsout file nats-server.conf"),
     });
     expect(one(everybody, "store", "events").seen).toContain("any program that can write to the stream can approve in an operator's name");
 

@@ -13,7 +13,7 @@ import { type Lab, startLab } from "#config/demo/lab.ts";
 import { checkCluster } from "#config/doctor/cluster.ts";
 import { makeAccount } from "#config/init/cluster/account.ts";
 import { parseConfig } from "#config/load.ts";
-import { type RuntimeLog, readJournal, systemClock } from "#events";
+import { applyManifest, type RuntimeLog, readJournal, systemClock } from "#events";
 import { permitFor } from "#test/adapters/cluster/kubernetes/rack.ts";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
 import { OUT_OF_SERVICE, type SimNode } from "#test/lab/kube-objects.ts";
@@ -277,7 +277,7 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
   });
 
   test("with rbac-approve.yaml a kubelet gets its serving certificate, but none for the address of another", async () => {
-    await shell("kubectl apply -f deploy/kubernetes/rbac-approve.yaml");
+    await shell(`lightsout() { "${process.execPath}" config/main.ts "$@"; }; ${applyManifest("rbac-approve.yaml")}`);
     for (const [name, address] of Object.entries({ forged: "10.0.0.12", honest: "10.0.0.11" })) {
       const request = createCsr({ commonName: "system:node:w1", dnsNames: ["w1"], addresses: [address] });
       await kube.callAs("w1")("POST", requests, servingRequest({ name, node: "w1", request }));

@@ -7,17 +7,12 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { box, site as labSite } from "#test/config/init/cluster/site.ts";
 import { read, shellBlocks } from "#test/docs/pages.ts";
-import { inBootedHost } from "./booted-host.ts";
+import { canBoot, inBootedHost } from "./booted-host.ts";
 import { peer } from "./peer.ts";
 
 const analyze = peer("systemd-analyze", "systemd");
 const nspawn = peer("systemd-nspawn", "systemd-container");
-const boots =
-  nspawn !== undefined &&
-  (await inBootedHost(nspawn, "true").then(
-    () => true,
-    () => false,
-  ));
+const boots = nspawn !== undefined && (await canBoot(nspawn));
 
 test.skipIf(!analyze)("systemd rates the unit's exposure below 2 of 10", async () => {
   const unit = new URL("../../deploy/systemd/lightsout.service", import.meta.url).pathname;
@@ -49,13 +44,13 @@ export default defineFunction({ id: "hello", on: powerCycle, uses: [], timeout: 
 END
 `;
 
-/** The page's commands, each with what it says and how it ends, but for those that copy and install the program, which is there. */
+/** The page's commands, each with what it says and how it ends. The script is root already, and the checkout stands in for the package. */
 const typed = shellBlocks("docs/getting-started/install.md", "As a service")
   .flatMap((block) => block.replaceAll("\\\n", "").trim().split("\n"))
-  .filter((command) => !/^(cp -r \.|npm|chmod -R) /.test(command));
+  .map((command) => command.replace(/^sudo /, ""));
 const recorded = (command: string) =>
   `{ ${command}; } >> /out/typed 2>&1; echo "exit $?: "${JSON.stringify(command.slice(0, 40)).replaceAll("$", "\\$")} >> /out/exits`;
-const transcript = typed.map(recorded);
+const transcript = ["ln -sf /opt/lightsout/config/bin.js /usr/local/bin/lightsout", ...typed].map(recorded);
 
 /** Waits for at most a minute. The script then continues, and its output shows what went wrong. */
 const until = (condition: string) => `end=$((SECONDS + 60)); until ${condition} || [ $SECONDS -gt $end ]; do sleep 0.2; done`;
@@ -71,10 +66,10 @@ export NODE_COMPILE_CACHE=/tmp/compiled
 /opt/lightsout/node_modules/.bin/node /opt/lightsout/config/main.ts serve > /out/trial &
 ${until("grep -q 'serves at' /out/trial")}
 /opt/lightsout/config/bin.js hold desk-01 --reason from-the-trial
+/opt/lightsout/config/bin.js service install 2> /out/too-early
 kill $! && wait
 ${transcript.slice(0, -1).join("\n")}
-${until("journalctl --unit=lightsout | grep -q 'serves at'")}
-${until("lightsout machines > /out/machines 2>&1")}
+lightsout machines > /out/machines 2>&1
 stat --format='%A %U:%G %n' /etc/lightsout/* /var/lib/lightsout /var/lib/lightsout/* > /out/files
 
 echo '  desk-02: { serial: CZC8257XNM, bmc: { kind: none } }' >> /etc/lightsout/lightsout.yaml
@@ -99,6 +94,7 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
         .filter((line) => !/^(exit 0: .*|)$/.test(line)),
       story,
     ).toEqual([expect.stringMatching(/^exit 1: systemd-run/)]);
+    expect(said("too-early")).toContain("A running Lightsout is using /root/site/lightsout.db");
     expect(said("machines"), story).toContain("desk-01");
     expect(said("files").trim().split("\n")).toEqual([
       "drwxr-x--- root:lightsout /etc/lightsout/functions",
@@ -141,7 +137,6 @@ ${recreate(dirname(lab.file), "/home/user/site")}
 cd /home/user/site
 export NODE_COMPILE_CACHE=/tmp/compiled BMC_PASSWORD="$(echo ${btoa(awkward)} | base64 -d)"
 ${transcript.slice(0, -1).join("\n")}
-${until("journalctl --unit=lightsout | grep -q 'serves at'")}
 lightsout config show w-1 > /out/base 2>&1
 lightsout config diff w-1 > /out/talos 2>&1
 grep -z BMC_PASSWORD "/proc/$(systemctl show lightsout --property=MainPID --value)/environ" > /out/secret
@@ -170,7 +165,6 @@ mkdir /root/site && cd /root/site
 echo 'machines: { desk-01: { macs: ["3c:ec:ef:00:00:02"], bmc: { kind: none } } }' > lightsout.yaml
 export NODE_COMPILE_CACHE=/tmp/compiled
 ${transcript.slice(0, -1).join("\n")}
-${until("journalctl --unit=lightsout | grep -q 'serves at'")}
 cat >> /etc/lightsout/lightsout.yaml <<'END'
 ${/^```yaml\n(.*?)^```/ms.exec(read(page))?.[1]}END
 ${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}

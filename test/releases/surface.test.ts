@@ -38,9 +38,12 @@ test("the page on upgrading has a step for every exception", () => {
 test("the version is the same everywhere, and not below that of a release", () => {
   const { version } = JSON.parse(read("package.json"));
   expect(JSON.parse(read("package-lock.json"))).toMatchObject({ version, packages: { "": { version } } });
-  const packed = ["README.md", "docs/getting-started/install.md", "docs/how-to/write-a-function.md"].flatMap(
-    (page) => read(page).match(/(?<=lightsout-)[\d.]+(?=\.tgz)/g) ?? [],
-  );
+  const packed = [
+    "README.md",
+    "docs/getting-started/install.md",
+    "docs/how-to/upgrade-lightsout.md",
+    "docs/how-to/write-a-function.md",
+  ].flatMap((page) => read(page).match(/(?<=lightsout-)[\d.]+(?=\.tgz)/g) ?? []);
   expect(packed.filter((named) => named !== version)).toEqual([]);
   expect(storedVersions().filter((stored) => compareVersions(stored, version) > 0)).toEqual([]);
 });

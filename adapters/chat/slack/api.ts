@@ -19,7 +19,7 @@ export const channelHint = "Check the address in people, and type /invite @Light
 const hints: readonly (readonly [RegExp, string])[] = [
   [/auth|token|account_inactive/, "notify.slack needs the app-level token (xapp-…) as app, and the bot token (xoxb-…) as bot"],
   [/channel|is_archived/, channelHint],
-  [/missing_scope/, "Give the app the scopes of deploy/slack/manifest.yaml, and install it again"],
+  [/missing_scope/, "Give the app the scopes that `lightsout file slack/manifest.yaml` lists, and install it again"],
 ];
 const failed = z.object({ ok: z.literal(false), error: z.string() });
 const paged = z.object({ response_metadata: z.object({ next_cursor: z.string() }) });

@@ -108,7 +108,7 @@ function addCopy(parent: Command, shell: Shell): void {
           `Written to ${folder}: ${listed(copy.files)}`,
           ...(copy.store === undefined
             ? []
-            : [`The store ${copy.store} was not copied. To keep its holds and drills, see docs/getting-started/install.md`]),
+            : [`The store ${copy.store} was not copied. To keep its holds and drills, run: lightsout service install`]),
           ...(copy.warnings ?? []).map((warning) => `Warning: ${warning}`),
         ]);
         return "ok";

@@ -43,7 +43,7 @@ async function renewed(settings: Settings, context: KubeContext, closed: AbortSi
   const issuer = String(settings["idp-issuer-url"]).replace(/\/$/, "");
   const failed = (why: string): LightsoutError =>
     new LightsoutError("LO_CONFIG", `the kubeconfig's id-token has expired, and ${issuer} has not renewed it: ${why}`, {
-      hint: "Log in again, or use the account in deploy/kubernetes/rbac.yaml",
+      hint: "Log in again, or create a service account: lightsout init --cluster",
     });
   if (!issuer.startsWith("https://")) throw failed("it has no TLS");
   const ca = data ? Buffer.from(data, "base64").toString("utf8") : file ? readNamedFile(context, file, "certificate") : undefined;

@@ -21,7 +21,7 @@ const maxOutputBytes = 1024 * 1024;
 
 export const unanswered = (command: string): LightsoutError =>
   new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} has not responded: it may be waiting for a browser login`, {
-    hint: "Log in as the user that runs Lightsout: kubectl get nodes. For a service, use the non-interactive account in deploy/kubernetes/rbac.yaml",
+    hint: "Log in as the user that runs Lightsout: kubectl get nodes. For a service, create a service account: lightsout init --cluster",
   });
 
 /** Runs the exec plugin of a kubeconfig. Its messages go only to a terminal, because they may hold secrets. Throws `LO_CONFIG`. */

@@ -112,7 +112,7 @@ const hasOwnCredential = (user: User): boolean => Boolean(user.token || user.tok
 
 /** Finds settings that cannot work, or that would silently give less protection than their author meant. */
 function mistakeIn(cluster: KubeContext["cluster"], user: User, hasTerminal: boolean): readonly [why: string, hint: string] | undefined {
-  const useAccount = "Use the account in deploy/kubernetes/rbac.yaml";
+  const useAccount = "Use the service account that `lightsout init --cluster` creates";
   if (cluster["insecure-skip-tls-verify"] && (cluster["certificate-authority"] || cluster["certificate-authority-data"]))
     return ["has both a certificate authority and insecure-skip-tls-verify", "Remove insecure-skip-tls-verify"];
   if (hasCertificate(user) && !user["client-key"] && !user["client-key-data"])

@@ -43,7 +43,7 @@ export const deviceHelp = {
     meaning: "One of your own checks has no result, so the machine is untested.",
     causes: "The check is invalid, Lightsout lacks a permission, the Job was deleted or evicted, or the result could not be read.",
     steps: [
-      step("Fix the check, or grant the permissions for Jobs", "kubectl apply -f deploy/kubernetes/rbac-checks.yaml"),
+      step("Fix the check, or grant the permissions for Jobs", "lightsout file rbac-checks.yaml | kubectl apply -f -"),
       step("Repeat the check", "lightsout check <machine> --only <check>"),
     ],
   },

@@ -106,7 +106,7 @@ export const instanceHelp = {
     meaning: "Lightsout lacks permissions in Kubernetes. If the problem is urgent, it cannot recover machines.",
     causes: "Its role was changed or deleted, or a newer Lightsout needs more permissions.",
     steps: [
-      step("Apply the role that comes with your version", "kubectl apply -f deploy/kubernetes/rbac.yaml"),
+      step("Apply the role that comes with your version", "lightsout file rbac.yaml | kubectl apply -f -"),
       step("Check for other missing permissions", "lightsout doctor"),
     ],
   },

@@ -1,5 +1,5 @@
 import type { RemovalEffect } from "#adapters/storage/port.ts";
-import { listed, RefusedError, shellWord } from "#events";
+import { applyManifest, listed, RefusedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { findMember, type OwnMember } from "../../fragments/etcd.ts";
 import { mustBeOff } from "../../fragments/off.ts";
@@ -74,7 +74,7 @@ export async function requireAccess({ machine, wipe }: RemovalRequest, ports: Re
   }
   const missing = (await ports.scheduling.missingForRemoval?.(machine, signal)) ?? [];
   if (missing.length === 0) return;
-  const commands = new Set(missing.map(({ manifest }) => `kubectl apply -f ${shellWord(manifest)}`));
+  const commands = new Set(missing.map(({ manifest }) => applyManifest(manifest)));
   throw new RefusedError(`Lightsout lacks RBAC permissions to remove ${machine}: ${listed(missing.map(({ permission }) => permission))}`, {
     hint: `Grant them: ${[...commands].join("; ")}`,
   });

@@ -13,12 +13,12 @@ test("lists missing permissions, with the file that grants them", async () => {
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     result: "failure",
     seen: base,
-    todo: expect.stringMatching(/^kubectl apply -f deploy\/kubernetes\/rbac.yaml;/),
+    todo: expect.stringMatching(/^lightsout file rbac.yaml \| kubectl apply -f -;/),
   });
   write({ more: { serving: "approve" } });
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     seen: `${base}, update certificatesigningrequests/approval.certificates.k8s.io`,
-    todo: expect.stringContaining("kubectl apply -f deploy/kubernetes/rbac-approve.yaml"),
+    todo: expect.stringContaining("lightsout file rbac-approve.yaml | kubectl apply -f -"),
   });
 });
 
@@ -56,7 +56,7 @@ test("says what a site gains that has an older rbac-scale.yaml", async () => {
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     result: "warning",
     seen: expect.stringContaining("which machine is waking for them and when it will be ready, without: create events"),
-    todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
+    todo: "lightsout file rbac-scale.yaml | kubectl apply -f -",
   });
 });
 
@@ -67,7 +67,7 @@ test("says what a site gains whose rbac-scale.yaml lacks the rights for volumes"
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     result: "warning",
     seen: expect.stringMatching(/^unbound volumes .* list storageclasses/),
-    todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
+    todo: "lightsout file rbac-scale.yaml | kubectl apply -f -",
   });
 });
 

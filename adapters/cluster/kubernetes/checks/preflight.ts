@@ -29,7 +29,7 @@ export async function admitPod(client: KubeClient, create: ApiCall, namespace: s
   if (!violation) return pod;
   throw new LightsoutError(
     "LO_CONFIG",
-    `its pod ${violation}. If ${namespace} allows that, apply deploy/kubernetes/rbac-checks.yaml again`,
+    `its pod ${violation}. If ${namespace} allows that, apply the manifest again: lightsout file rbac-checks.yaml | kubectl apply -f -`,
   );
 }
 
@@ -50,7 +50,8 @@ function unmetLabel(spec: unknown, node: unknown): string | undefined {
   const [term] = items(field(spec, "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms"));
   const labels = strings(field(node, "metadata", "labels"));
   const unmet = [...termOf(field(spec, "nodeSelector")), ...labelTerm(term)].find((one) => !hasLabels([one], labels));
-  if (unmet?.key === noGpuPods) return "the Node is closed to GPU pods. Apply gpu-pods.yaml again: it exempts checks";
+  if (unmet?.key === noGpuPods)
+    return "the Node is closed to GPU pods. The current policy exempts checks: lightsout file gpu-pods.yaml | kubectl apply -f -";
   return unmet && `its pod needs a Node with ${[unmet.key, unmet.operator, ...unmet.values].join(" ")}. Change the Job, or label the Node`;
 }
 

@@ -43,7 +43,8 @@ export function completePod({ node, pod, uses }: PodFacts, related: Related): Po
     const demands = related.knowsClaims() ? demandsOfVolume(name, related) : [];
     if (typeof demands === "string") return `its PersistentVolumeClaim ${name} ${demands}`;
     passing.push(...demands);
-    if (!related.knowsClaims()) unmodelled.add("volumes that are not bound yet, until deploy/kubernetes/rbac-scale.yaml is applied again");
+    if (!related.knowsClaims())
+      unmodelled.add("volumes that are not bound yet, until you run `lightsout file rbac-scale.yaml | kubectl apply -f -`");
   }
   const shared = new Map<Requests, string>();
   for (const { name, own } of uses.claims) {

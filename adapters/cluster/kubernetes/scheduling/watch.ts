@@ -102,5 +102,5 @@ export function watchLoad(client: KubeClient, options: WatchOptions, onChange: (
 
 const forbidden = (message: string) =>
   new DeviceError("LO_CLUSTER_REFUSED", { target: "the cluster", operation: "watch pods and devices", effect: "none" }, message, {
-    hint: "Pools with `scale:` need more permissions: kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
+    hint: "Pools with `scale:` need more permissions: lightsout file rbac-scale.yaml | kubectl apply -f -",
   });

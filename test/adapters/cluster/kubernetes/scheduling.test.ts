@@ -145,7 +145,7 @@ test("logs each missing permission once, with the file that grants it", async ()
   const { api, problems, scheduling } = await start(["rbac.yaml"]);
   await scheduling.watch(() => undefined);
   await soon(() => api.forbidden.length).toBeGreaterThan(20);
-  expect(problems).toEqual(Array(4).fill(expect.stringContaining("kubectl apply -f deploy/kubernetes/rbac-scale.yaml")));
+  expect(problems).toEqual(Array(4).fill(expect.stringContaining("lightsout file rbac-scale.yaml | kubectl apply -f -")));
   expect(scheduling.seen()).toBeUndefined();
 });
 

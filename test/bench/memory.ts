@@ -1,0 +1,45 @@
+import { once } from "node:events";
+import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { addressOf, list, serve, startWorld, thisCheckout, untilRead } from "./fleet-rig.ts";
+
+const machines = 7;
+const minutes = 5;
+
+/** The peak resident memory of a process and of each of its children, in MiB. */
+function peaksOf(pid: number | string | undefined): number[] {
+  const own = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+  return [Math.round(own), ...children.flatMap(peaksOf)];
+}
+
+async function measure(hasFunction: boolean): Promise<number> {
+  const world = await startWorld(machines, { talos: true });
+  const file = world.configure(hasFunction ? { functions: "./own" } : {});
+  mkdirSync(join(dirname(file), "own"));
+  copyFileSync(join(thisCheckout, "deploy/functions/nic-stuck.ts"), join(dirname(file), "own/nic-stuck.ts"));
+  const program = serve(file);
+  try {
+    const url = await addressOf(program);
+    await untilRead(url);
+    world.lose(1);
+    for (let round = 0; round < minutes * 6; round += 1) {
+      await Promise.all([list(url), fetch(url).then((page) => page.text()), fetch(`${url}/screen/first`).then((board) => board.text())]);
+      await sleep(10_000);
+    }
+    const peaks = peaksOf(program.pid);
+    process.stdout.write(`${hasFunction ? "with" : "without"} a function: ${peaks.join(" + ")} MiB\n`);
+    return peaks.reduce((sum, peak) => sum + peak);
+  } finally {
+    program.kill();
+    if (program.exitCode === null) await once(program, "exit");
+    await world.close();
+  }
+}
+
+/** The memory of a small site, without and with a function of its own, while one machine is lost and the dashboard is loaded. */
+export async function memory(): Promise<Record<string, number>> {
+  const without = await measure(false);
+  return { "with a function": (await measure(true)) / without };
+}
