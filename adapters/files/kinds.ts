@@ -16,7 +16,7 @@ export const fileKinds = {
   // Enough for ten thousand machines. Parsing takes about a second for each MiB.
   configuration: {
     limit: 4 * MiB,
-    fix: "A configuration needs only a few lines per machine; see config/example.yaml. For many machines, use a CSV file",
+    fix: "A configuration needs only a few lines per machine; see `lightsout file example.yaml`. For many machines, use a CSV file",
   },
   // Enough for fifty thousand machines.
   inventory: { limit: 16 * MiB, fix: "Specify a CSV file with one line for each machine", form: "table" },

@@ -65,7 +65,7 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
     const targets = new Map<Node, Node>();
     const value = contents === null ? undefined : readNodes(contents, targets, refuse, (offset) => lines.linePos(offset).line);
     if (contents === null || (value === undefined && problems.length === 0)) {
-      refuse(0, [], "The file is empty", "Start with the machines, as in config/example.yaml");
+      refuse(0, [], "The file is empty", "Start with the machines, as in the example: lightsout file example.yaml");
       return nothing;
     }
     return { value, problems, locate: (finding) => at(offsetOf(contents, finding, targets), finding.path, finding.message, finding.fix) };

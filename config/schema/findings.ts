@@ -43,7 +43,7 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
       case "custom":
         return [{ path, message: issue.message, fix: String(issue.params?.fix) }];
       default:
-        return [{ path, message: issue.message, fix: "Compare it with config/example.yaml" }];
+        return [{ path, message: issue.message, fix: "Compare it with the example: lightsout file example.yaml" }];
     }
   });
 }
