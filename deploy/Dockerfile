@@ -2,8 +2,7 @@
 # docs/getting-started/install.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
 ARG BASE=docker.io/library/node:24-slim
 
-# The package and its dependencies are plain JavaScript, so one native build serves every architecture, without emulation.
-FROM --platform=${BUILDPLATFORM:-linux} ${BASE} AS build
+FROM ${BASE} AS build
 WORKDIR /src
 COPY . .
 # Unpack the `npm pack` archive, and install the dependency versions pinned in package-lock.json.

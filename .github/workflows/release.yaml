@@ -25,7 +25,8 @@ jobs:
   publish:
     needs: test
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    # The build for arm64 is emulated.
+    timeout-minutes: 90
     permissions:
       contents: write
       packages: write
@@ -42,6 +43,9 @@ jobs:
       # Before the login, so that no script of a dependency can read the token.
       - name: Build the package and its checksum
         run: .ci/release package "$RUNNER_TEMP/release"
+      - uses: docker/setup-qemu-action@v3
+        with:
+          platforms: arm64
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:

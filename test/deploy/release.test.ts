@@ -38,12 +38,7 @@ test("the workflow builds only through the script, and publishes only after the 
   expect(parse(text).jobs).toMatchObject({ test: { needs: "tag", uses: "./.github/workflows/ci.yaml" }, publish: { needs: "test" } });
 });
 
-test("no dependency is specific to an architecture, and the image's last stage runs nothing, so one native build serves all", () => {
+test("no dependency is specific to an architecture, so one package serves all", () => {
   const packages: Record<string, { dev?: true; cpu?: string[]; hasInstallScript?: true }> = JSON.parse(read("package-lock.json")).packages;
   expect(Object.entries(packages).filter(([name, one]) => name !== "" && !one.dev && (one.cpu || one.hasInstallScript))).toEqual([]);
-  expect(
-    read("deploy/Dockerfile")
-      .split(/^FROM /m)
-      .at(-1),
-  ).not.toMatch(/^RUN /m);
 });
