@@ -6,7 +6,7 @@ import { readPage } from "#adapters/dashboard/assets.ts";
 // Runs before `npm pack`, and when npm installs from a git URL. Writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
 rmSync("dist", { recursive: true, force: true });
 execFileSync("tsc", ["--project", "tsconfig.build.json"], { stdio: "inherit" });
-cpSync("config/lightsout.schema.json", "dist/config/lightsout.schema.json");
+for (const read of ["config/lightsout.schema.json", "deploy/kubernetes"]) cpSync(read, `dist/${read}`, { recursive: true });
 for (const [name, bytes] of await readPage()) {
   const file = `dist/adapters/dashboard/page/${name}`;
   mkdirSync(dirname(file), { recursive: true });

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { baseOf } from "#adapters/cluster/kubernetes/apply.ts";
 import type { KubeClient } from "#adapters/cluster/kubernetes/client.ts";
@@ -7,7 +7,6 @@ import { refusal } from "#adapters/cluster/kubernetes/failures.ts";
 import { field, items } from "#adapters/cluster/kubernetes/json.ts";
 import { parseManifests } from "#adapters/cluster/kubernetes/yaml.ts";
 import { isSameJson } from "#events";
-import { packageFolder } from "../../package-folder.ts";
 import type { Config } from "../../schema/schema.ts";
 
 /** An object of our manifests. Their kinds all have a plural with a plain s. */
@@ -39,7 +38,7 @@ export function manifestsFor(config: Pick<Config, "machines" | "scale" | "servin
     ...(Object.keys(config?.scale ?? {}).length > 0 ? ["rbac-scale"] : []),
     ...(config?.machines.some(({ checks }) => checks?.some(isJobCheck)) ? ["rbac-checks"] : []),
   ];
-  return names.map((name) => join(packageFolder, "deploy/kubernetes", `${name}.yaml`));
+  return names.map((name) => fileURLToPath(new URL(`../../../deploy/kubernetes/${name}.yaml`, import.meta.url)));
 }
 
 /** Compares the manifests with the cluster. Only reads. Rules and subjects that a person has added are kept. */
