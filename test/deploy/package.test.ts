@@ -72,6 +72,8 @@ test("it sets up its service, which needs a Node outside the home folders, and r
     nspawn,
     `mkdir -p /root/.nvm /opt/node "/opt/100% mine" /root/site && cd /root/site
 mount --bind ${prefix} /root/.nvm && mount --bind ${prefix} /opt/node
+# A Node from conda-forge looks for this file where it was installed, which may be a home folder.
+printf '[Service]\\nEnvironment=OPENSSL_CONF=/dev/null\\n' | install -D /dev/stdin /etc/systemd/system/lightsout.service.d/node.conf
 cp -a /opt/lightsout/node_modules "/opt/100% mine/" && chmod -R a+rX "/opt/100% mine"
 echo 'machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }' > lightsout.yaml
 install() { "$1/bin/node" "/opt/100% mine/node_modules/.bin/lightsout" service install > "/out/$2" 2>&1; echo "exit $?" >> "/out/$2"; }
