@@ -170,7 +170,7 @@ export function edited<Change>(bytes: Uint8Array, edit: (text: string, change: C
 /** The first line tells editors where the JSON Schema is, which is part of the program: a relative path below the file's folder, or a URL. */
 const head = (file: string) => `# yaml-language-server: $schema=${schemaFrom(file)}
 # Written by \`lightsout init\`. Lightsout starts in observe mode: it only reports what it would do.
-# Review this file, then run \`lightsout doctor\`, then \`lightsout serve\`. config/example.yaml has every key.
+# Review this file, then run \`lightsout doctor\`, then \`lightsout serve\`. \`lightsout file example.yaml\` shows every key.
 
 `;
 
@@ -179,7 +179,7 @@ const usualBlank = `site: default                    # part of every event subje
 trust: observe                   # observe: only report; ask: require approval; auto: act automatically
 
 # cluster:                       # required to detect unresponsive machines
-#   kubeconfig: ~/.kube/config   # for the account in deploy/kubernetes/rbac.yaml
+#   kubeconfig: ~/.kube/config   # for the account in \`lightsout file rbac.yaml\`
 
 # A machine may also have: role: control-plane (default: worker), pool, gpus, rack, and node (its Kubernetes Node, if the name differs).
 machines:
