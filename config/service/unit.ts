@@ -3,6 +3,7 @@ import { chmodSync, existsSync, lstatSync, readFileSync, renameSync, writeFileSy
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Failure } from "#adapters/cli/mod.ts";
+import { readTextSync } from "#adapters/files/read.ts";
 import { shellWord } from "#events";
 import { packageFolder } from "../package-folder.ts";
 import { type Change, type Host, service } from "./host.ts";
@@ -33,7 +34,7 @@ export function renderUnit(host: Host, { node, script }: { readonly node: string
 /** The changes that install this unit. Throws if that would lose someone's edits, unless `mayReplace` is set. */
 export function unitChanges(host: Host, unit: string, mayReplace: boolean): Change[] {
   const file = host.at(service.unit);
-  const present = existsSync(file) ? readFileSync(file, "utf8") : undefined;
+  const present = existsSync(file) ? readTextSync(file, "other") : undefined;
   if (present === unit) return [];
   const write = {
     text: `Write ${service.unit}, with ${/^ExecStart=.*/m.exec(unit)?.[0]}`,

@@ -31,6 +31,8 @@ async function onContainerHost(script: string): Promise<string> {
 mount --make-rprivate /
 ip link set lo up
 export HOME=${folder} PATH="${folder}/bin:$PATH" CONTAINERS_CONF=${folder}/containers.conf CONTAINERS_STORAGE_CONF=${folder}/storage.conf
+# A build removes packages, which a retry needs again.
+rm -rf ${folder}/upper ${folder}/work
 mkdir -p ${folder}/bin ${folder}/none ${folder}/site ${folder}/packages ${folder}/upper ${folder}/work
 # The build may change these packages. Without redirect_dir no folder can be renamed, and npm copies each one before it removes it.
 mount -t overlay overlay -o lowerdir=${root}node_modules,upperdir=${folder}/upper,workdir=${folder}/work,redirect_dir=on ${folder}/packages
@@ -90,7 +92,7 @@ site: home
 snapshots: { to: ./snapshots }
 machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }
 END
-export BMC_PASSWORD='se$cr #et'
+echo "BMC_PASSWORD='se\\$cr #et'" > ${folder}/site/secrets.env
 image=$(${variables.map((one) => one.join("=")).join(" ")} .ci/release image)
 podman image inspect "$image" --format '{{.RepoTags}} {{index .Labels "org.opencontainers.image.source"}}'
 { docker tag "$image" lightsout

@@ -51,7 +51,7 @@ async function expectPassed(
 }
 
 async function startSim(context: TestContext) {
-  const sim = await startIpmiSim(ipmiSim ?? "", planted);
+  const sim = await startIpmiSim(ipmiSim ?? "", { serial: planted.serial, uuid: planted.uuid });
   context.onTestFinished(() => sim.stop());
   return { sim, flags: ["--kind", "ipmi", "--port", String(sim.port), "--confirm", planted.serial] };
 }

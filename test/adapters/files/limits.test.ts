@@ -42,6 +42,8 @@ const direct = {
     "config/build.ts",
     "config/init/cluster/account-rights.ts",
     "config/init/function.ts",
+    "config/service/unit.ts",
+    "config/shipped-files.ts",
   ],
   "tables of the system, in /proc and /etc": [
     "adapters/dns/servers.ts",
@@ -49,6 +51,7 @@ const direct = {
     "adapters/http/local-user.ts",
     "adapters/netboot/clients.ts",
     "config/schema/file-access.ts",
+    "config/service/process.ts",
     "events/clock.ts",
   ],
   "a record that only Lightsout writes": ["config/serve/failure-record.ts"],
