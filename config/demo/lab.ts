@@ -102,16 +102,16 @@ async function serve(config: Config, options: ComposeOptions): Promise<Pick<Serv
 /** Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from the start. */
 export async function startLab(options: LabOptions): Promise<Lab> {
   const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
   const clock = adjustableClock(steadyClock(1), scale);
   const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
-  if (options.withStorage)
-    await addStorage(
-      rack,
-      (options.machines ?? servers).filter(({ name }) => !options.unlisted?.includes(name)),
-    );
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
   const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
   try {
+    if (options.withStorage)
+      await addStorage(
+        rack,
+        (options.machines ?? servers).filter(({ name }) => !options.unlisted?.includes(name)),
+      );
     const moreOf = ({ gpus = 0, name }: RackMachine) => ({
       talos: { ...rack.declared(name), ...(gpus > 0 && { modules: nvidiaModules }) },
     });

@@ -1,12 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, type TestContext, test } from "vitest";
 import { type DemoOptions, printable } from "#adapters/cli/mod.ts";
 import { demo } from "#config/demo/demo.ts";
+import { tempFolder } from "#test/hardware/rig.ts";
 
 const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
 
@@ -143,6 +144,18 @@ describe.concurrent("the demo and the lab", () => {
     child.kill("SIGTERM");
     context.expect(await ended).toEqual([0, null]);
     context.expect(said.err).toBe("");
+  });
+
+  test("a lab that fails halfway through its start ends the demo with the error", async (context) => {
+    // The simulator of the last machine is missing, so those of the others are listening already.
+    const hook = `import { registerHooks } from "node:module";
+      registerHooks({ resolve: (name, at, next) => next(name === "./proxmox.ts" ? "./missing.ts" : name, at) });`;
+    const temporary = tempFolder(context);
+    const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(hook)}`;
+    const { said, ended } = start(context, ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NODE_OPTIONS, TMPDIR: temporary });
+    context.expect(await ended).toEqual([1, null]);
+    context.expect(said.err).toContain("missing.ts");
+    context.expect(readdirSync(temporary).filter((name) => name.startsWith("lightsout-lab-"))).toEqual([]);
   });
 
   test("without a configuration, Lightsout does not start, and says where it looked and how to create one", async (context) => {
