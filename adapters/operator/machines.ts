@@ -241,7 +241,7 @@ const abilitiesText = (values: readonly string[]): string => values.map((value) 
 export const wayText = ({ can, limits, proves }: Way): string =>
   [
     can.length > 0 ? `can ${abilitiesText(can)}` : "has no known power actions",
-    proves.length > 0 ? `confirms ${abilitiesText(proves)}` : "cannot confirm the power state",
+    proves.length > 0 ? `confirms ${abilitiesText(proves)}` : "cannot confirm the machine's power state",
     ...limits,
   ].join("; ");
 

@@ -161,6 +161,11 @@ it("doctor accepts a script without metadata, sends it no settings for that, and
   expect(lines("input")).toEqual(["action=status", "retry_on=0", "ip=pdu", `password=${env.A}`, "action=metadata"]);
 });
 
+it("doctor reports a program that cannot be started once", async () => {
+  const found = await examine(`program: ${writeProgram("#!/bin/missing\n").program}`);
+  expect(found.slice(0, -1)).toEqual([expect.stringMatching(/^failure outlet: .*its interpreter/)]);
+});
+
 it("doctor compares the keys with the metadata, also if the outlet cannot be read", async () => {
   const { program } = writeProgram(`#!/bin/sh
 grep -q action=metadata || exit 1

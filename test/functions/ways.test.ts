@@ -320,8 +320,8 @@ test("each way says what it can do and prove, and claims no proof that it has no
   const mains = [{ kind: "shelly", name: "shelly 10.0.30.13" }];
   const says = (...given: Parameters<typeof waysOf>) => waysOf(...given).map(wayText);
   expect(says({ bmc, mains }, { can: undefined, outletsProven: false })).toEqual([
-    "can power on, force off; cannot confirm the power state; it has not been read yet",
-    "can force off; cannot confirm the power state; no drill has verified that it feeds the machine, so turning it off needs approval",
+    "can power on, force off; cannot confirm the machine's power state; it has not been read yet",
+    "can force off; cannot confirm the machine's power state; no drill has verified that it feeds the machine, so turning it off needs approval",
   ]);
   expect(says({ bmc, mains }, { can: bmc.can, outletsProven: true, startsWithMains: true })).toEqual([
     "can power on, force off; confirms power-on, power-off, identity",

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { GateClosedError } from "#events";
+import { explain, GateClosedError } from "#events";
 import {
   mainsPermit,
   openOutlet,
@@ -101,7 +101,7 @@ describe("a reading", () => {
   it.each([
     ["a syntax error, with which sh exits with 2", "if then", "exited with 2: "],
     ["exit code 2 alone", "exit 2", "exited with 2"],
-    ["exit code 0 alone", "", "exited with 0"],
+    ["exit code 0 alone", "", "exited with 0, and printed nothing"],
     ["OFF with exit code 0", 'echo "Status: OFF"', "exited with 0: Status: OFF"],
     ["ON with exit code 2", 'echo "Status: ON"; exit 2', "exited with 2: Status: ON"],
     ["both states", 'echo "Status: ON"; echo "Status: OFF"; exit 2', "Status: ON; Status: OFF"],
@@ -112,6 +112,19 @@ describe("a reading", () => {
   ])("fails for %s", async (_, body, message) => {
     const error = await failure(open(writeScript(body)).state());
     expect(error).toMatchObject({ code: "LO_BMC_REFUSED", effect: "none", message: expect.stringContaining(message) });
+  });
+
+  it.each([
+    ["#!/bin/sh\r\necho\r\n", "cannot be started: it has Windows line endings"],
+    ["#! /usr/bin/pythn -u\n", "cannot be started: its interpreter /usr/bin/pythn does not exist"],
+    ['#!/bin/sh\n[ "$1" = status ]', "gets action=status on its standard input"],
+  ])("of the script %j says: %s", async (text, said) => {
+    expect(explain(await failure(open(writeProgram(text)).state()))).toContain(said);
+  });
+
+  it("that times out suggests a timeout in the script", async () => {
+    const error = await failure(open(writeScript("sleep 600"), {}, { timeoutMs: 50 }).state());
+    expect(explain(error)).toMatch(/timed out, and printed nothing.*shorter timeout of its own/);
   });
 
   it("keeps a short part of a long output", async () => {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { basename } from "node:path";
-import { createSecrets, cut, DeviceError, type Effect, explain, harmless, type Permit } from "#events";
+import { createSecrets, cut, DeviceError, type Effect, harmless, type Permit } from "#events";
 import { createSlots } from "#events/runtime/context.ts";
 import { Secret } from "../../../values.ts";
 import type { PowerStatus } from "../../port.ts";
@@ -8,11 +8,16 @@ import type { OutletDriver, Relay, RelayOptions } from "../driver.ts";
 import { keys, misfits, type Parameter, parametersOf, revealed, type Settings } from "./keys.ts";
 import { compareWithMetadata } from "./metadata.ts";
 import { type Ended, runProgram } from "./run.ts";
+import { whyNotStarted } from "./start-failure.ts";
 
 /** An action has 20 seconds in all, and its permit stops the program then. */
 const defaultTimeoutMs = 20_000;
 /** Each reading may start Python. The limit is for the whole process, so that it also holds during a reload. */
 const readings = createSlots(8);
+
+const statusRule =
+  'A script gets action=status on its standard input. It must print "Status: ON" and exit with 0, or "Status: OFF" and exit with 2';
+const timeoutRule = "A script needs a shorter timeout of its own, so that it can print why the device does not respond";
 
 /** A fence agent, or a script that speaks the same protocol. */
 export const command: OutletDriver<typeof keys> = {
@@ -44,17 +49,17 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
     if (signal?.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about, `${program} was not started in time`);
     const timeout = AbortSignal.timeout(timeoutMs);
     const input = `${[`action=${action}`, ...more].join("\n")}\n`;
-    return await runProgram(program, input, signal ? AbortSignal.any([signal, timeout]) : timeout).catch((error: unknown) => {
-      throw new DeviceError("LO_BMC_UNREACHABLE", about, `${program} cannot be started: ${explain(error)}`, {
-        hint: "Check that Lightsout's user can run it, and that the interpreter in its first line is installed",
-      });
+    return await runProgram(program, input, signal ? AbortSignal.any([signal, timeout]) : timeout).catch(async (error: unknown) => {
+      const { fix, message } = await whyNotStarted(program, error);
+      throw new DeviceError("LO_BMC_UNREACHABLE", about, `${program} cannot be started: ${message}`, { hint: fix });
     });
   };
 
   const failure = (operation: string, effect: Effect, ended: Ended, hint: string): DeviceError => {
     const { status } = ended;
     const how = status === "timeout" ? "timed out" : typeof status === "number" ? `exited with ${status}` : `was killed by ${status}`;
-    const message = [`${program} ${how}`, summaryOf(`${ended.stdout}\n${ended.stderr}`, parameters)].filter(Boolean).join(": ");
+    const output = summaryOf(`${ended.stdout}\n${ended.stderr}`, parameters);
+    const message = output === "" ? `${program} ${how}, and printed nothing` : `${program} ${how}: ${output}`;
     // Agents report a wrong password like a device that is down, so no failure counts as a rejected login.
     return new DeviceError(status === "timeout" ? "LO_BMC_TIMEOUT" : "LO_BMC_REFUSED", { target, operation, effect }, message, { hint });
   };
@@ -65,9 +70,8 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
       const status = statusIn(ended);
       pool = status ? undefined : "failing";
       if (status) return status;
-      const hint =
-        'Check the device and the keys under mains. A script must print "Status: ON" and exit with 0, or "Status: OFF" and exit with 2';
-      throw failure("read state", "none", ended, hint);
+      const rule = ended.status === "timeout" ? timeoutRule : statusRule;
+      throw failure("read state", "none", ended, `Check the device and the keys under mains. ${rule}`);
     },
     async set(on: boolean, permit: Permit) {
       const action = on ? "on" : "off";
@@ -81,8 +85,9 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
     deviceId: async () => undefined,
     about: async () => ({ timers: [] }),
     async mistakes(signal) {
-      const { status, stdout } = await readings.with("std", () => run("read metadata", "metadata", [], signal));
-      return status === 0 ? await compareWithMetadata(stdout, parameters) : [];
+      // A program that cannot be started is reported by the reading of the state.
+      const ended = await readings.with("std", () => run("read metadata", "metadata", [], signal)).catch(() => undefined);
+      return ended?.status === 0 ? await compareWithMetadata(ended.stdout, parameters) : [];
     },
   };
 }
