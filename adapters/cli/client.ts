@@ -141,7 +141,7 @@ const neverSent: readonly (readonly [RegExp, (base: string) => string, string])[
   [
     /^ECONNREFUSED$/,
     (base) => `Cannot connect to Lightsout at ${base}`,
-    "Start it with `lightsout serve`, or set its address with --url or LIGHTSOUT_URL",
+    "Start it with `lightsout serve`, or set its address with --url or LIGHTSOUT_URL. If it is a service, check `systemctl status lightsout`",
   ],
   [/^(ENOTFOUND|EAI_AGAIN)$/, (base) => `The host name in ${base} cannot be resolved`, "Check the name in --url or LIGHTSOUT_URL"],
   [

@@ -7,6 +7,9 @@ import { writePrivate } from "../private-file.ts";
 import { checkUrl } from "./client.ts";
 import { Failure } from "./failure.ts";
 
+/** Where a Lightsout without `http.listen` serves. */
+export const defaultUrl = "http://127.0.0.1:7480";
+
 /** A login to one Lightsout. */
 export interface Login {
   readonly url: string;
@@ -82,7 +85,7 @@ export function targetOf(env: Environment, given: { url?: string; token?: string
   const token = given.token ?? (env.LIGHTSOUT_TOKEN || login?.token);
   const { fingerprint } = login ?? {};
   return {
-    url: url ?? login?.url ?? "http://127.0.0.1:7480",
+    url: url ?? login?.url ?? defaultUrl,
     ...(token !== undefined && { token }),
     ...(fingerprint !== undefined && { fingerprint }),
   };

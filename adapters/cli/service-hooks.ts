@@ -16,5 +16,7 @@ export interface ServiceResult {
   readonly notes: readonly string[];
   /** The configuration that the service reads. */
   readonly config: string;
+  /** The URL of the running service, for a client on its host. */
+  readonly url?: string;
   readonly planned: boolean;
 }

@@ -40,17 +40,18 @@ export function listenOf({ http }: Config, given: string | undefined): Listen {
 
 type HealthBody = Partial<NonNullable<Running["about"]>> & { readonly ok?: unknown; readonly code?: unknown };
 
-/** Looks for a running Lightsout at an address of this host. Returns `undefined` if there is none. Never rejects. */
-export async function findRunning(
-  { http: { tls } }: Config,
-  { host, port }: Listen,
-  token: string | undefined,
-): Promise<Running | undefined> {
+/** The URL of the API for a client on this host. */
+export function localUrlOf({ http: { tls } }: Config, { host, port }: Listen): string {
   const local = host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host;
-  const secure = hasTls(tls, host);
-  const url = `${secure ? "https" : "http"}://${hostInUrl(local)}:${port}`;
+  return `${hasTls(tls, host) ? "https" : "http"}://${hostInUrl(local)}:${port}`;
+}
+
+/** Looks for a running Lightsout at an address of this host. Returns `undefined` if there is none. Never rejects. */
+export async function findRunning(config: Config, at: Listen, token: string | undefined): Promise<Running | undefined> {
+  const { tls } = config.http;
+  const url = localUrlOf(config, at);
   try {
-    const certificate = secure ? await readCertificate(tls) : undefined;
+    const certificate = hasTls(tls, at.host) ? await readCertificate(tls) : undefined;
     const pinned = certificate ? createPinnedFetch(fingerprintOf(certificate)) : fetch;
     const ask = async (path: string, headers = {}): Promise<HealthBody> => {
       const answer = await pinned(url + path, { headers, signal: AbortSignal.timeout(5000), redirect: "error" });

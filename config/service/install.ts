@@ -1,11 +1,11 @@
 import { existsSync, statSync } from "node:fs";
 import { Failure } from "#adapters/cli/mod.ts";
 import type { ServiceOptions, ServiceResult } from "#adapters/cli/service-hooks.ts";
-import { LightsoutError, messageOf } from "#events";
+import { LightsoutError, messageOf, present } from "#events";
 import { type Change, type Host, running, service } from "./host.ts";
 import { readState, whyNotServing } from "./process.ts";
 import { findProgram, requireRoot, requireSystemd } from "./requirements.ts";
-import { planSite } from "./site.ts";
+import { planSite, serviceUrl } from "./site.ts";
 import { renderUnit, unitChanges } from "./unit.ts";
 
 /**
@@ -29,7 +29,8 @@ export async function installService(options: ServiceOptions, host: Host): Promi
   }
   // Also without changes, because a service that crashes at every start looks active in between.
   if (!plan || (changes.length === 0 && host.isRoot)) await requireServing(host, say);
-  return { steps: changes.map(({ text }) => text), notes: site.notes, config: service.config, planned: plan };
+  const url = plan ? undefined : serviceUrl(host);
+  return { steps: changes.map(({ text }) => text), notes: site.notes, config: service.config, planned: plan, ...present({ url }) };
 }
 
 function userChanges(host: Host): Change[] {

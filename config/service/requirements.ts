@@ -4,6 +4,8 @@ import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { Failure } from "#adapters/cli/mod.ts";
 import { shellWord } from "#events";
 import { isHidden } from "../copy.ts";
+import { namedFiles } from "../schema/paths.ts";
+import type { Config } from "../schema/schema.ts";
 import { type Host, outputOf, service } from "./host.ts";
 
 /** The oldest systemd that knows all settings of the unit. */
@@ -66,10 +68,23 @@ function requireReadable(host: Host, name: string, path: string, reinstall: stri
   });
 }
 
-/** The outermost part of a path that keeps other users from reading the file. */
-function closedPart(host: Host, path: string): string | undefined {
+/** Throws if only its owner or group may run the program of an outlet. Root, who installs the service, may run any. */
+export function requireRunnable(host: Host, config: Config): void {
+  // Once the service's group exists, a program may belong to it.
+  if (host.run("getent", "group", service.name).ok) return;
+  for (const { path, what } of namedFiles(config).filter(({ isInstalled }) => isInstalled)) {
+    const closed = closedPart(host, path, constants.S_IROTH | constants.S_IXOTH);
+    if (closed === undefined) continue;
+    throw new Failure("failed", `The service could not run ${what}, because other users have no access to ${closed}`, {
+      hint: `Give them access, and try again: chmod a+rx ${shellWord(closed)}`,
+    });
+  }
+}
+
+/** The outermost part of a path that keeps other users from using the file with these permissions. */
+function closedPart(host: Host, path: string, permissions: number = constants.S_IROTH): string | undefined {
   if (path === "/") return undefined;
   const found = statSync(host.at(path));
-  const needed = found.isDirectory() ? constants.S_IXOTH : constants.S_IROTH;
-  return closedPart(host, dirname(path)) ?? (found.mode & needed ? undefined : path);
+  const needed = found.isDirectory() ? constants.S_IXOTH : permissions;
+  return closedPart(host, dirname(path)) ?? ((found.mode & needed) === needed ? undefined : path);
 }

@@ -7,28 +7,34 @@ import { inspectStore } from "#adapters/embedded/inspect.ts";
 import { listed } from "#events";
 import { prepareCopy } from "../copy.ts";
 import { isInside } from "../copy-functions.ts";
+import { localUrlOf } from "../doctor/server.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { namedFiles } from "../schema/paths.ts";
 import type { Environment } from "../schema/secret.ts";
 import { type Change, type Host, running, service } from "./host.ts";
+import { requireRunnable } from "./requirements.ts";
 
 interface SitePlan {
   readonly changes: readonly Change[];
   readonly notes: readonly string[];
 }
 
+const loadOffline = (file: string, env: Environment): LoadedConfig => loadConfig(file, { env, offline: { onReference: () => undefined } });
+
 /** The changes that give the service its configuration and, the first time, its state. Nothing that the service has is overwritten. */
 export function planSite(host: Host, asked: string | undefined): SitePlan {
   const source = asked ?? "lightsout.yaml";
   const env = environmentOfCaller(host);
-  const load = (file: string): LoadedConfig => loadConfig(file, { env, offline: { onReference: () => undefined } });
+  const load = (file: string): LoadedConfig => loadOffline(file, env);
   // Once the unit exists, the service may have run. The folder's store is then out of date, even if the service has none.
   const isFirst = !existsSync(host.at(service.unit));
   const installed = host.at(service.config);
 
   if (!existsSync(installed)) {
     const copy = prepareCopy({ config: source, folder: host.at(service.configFolder) }, env);
-    const state = planState(host, load(source), isFirst);
+    const site = load(source);
+    requireRunnable(host, site.config);
+    const state = planState(host, site, isFirst);
     const changes = [
       running(host, "install", "-d", "-g", service.name, "-m", "0750", host.at(service.configFolder)),
       { text: `Copy to ${service.configFolder}: ${listed(copy.files)}`, make: copy.write },
@@ -42,6 +48,16 @@ export function planSite(host: Host, asked: string | undefined): SitePlan {
   if (!loaded || loaded.config.site !== load(installed).config.site) return { changes: [], notes: kept };
   const state = planState(host, loaded, isFirst);
   return { changes: state.changes, notes: [...kept, ...state.notes] };
+}
+
+/** The URL of the service's API. Absent if its configuration has errors, which a running service survives. */
+export function serviceUrl(host: Host): string | undefined {
+  try {
+    const { config } = loadOffline(host.at(service.config), host.env);
+    return localUrlOf(config, config.http.listen);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Under sudo, `~` in the configuration means the home folder of the user who wrote it, not that of root. */

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
+import { shellWord } from "#plain";
 import { Failure } from "../failure.ts";
+import { defaultUrl } from "../logins.ts";
 import type { Shell } from "../shell.ts";
 
 interface InstallOptions {
@@ -26,9 +28,10 @@ export function serviceCommand(program: Command, shell: Shell): void {
         shell.show(result, () => {
           if (result.steps.length === 0) return ["The service is running and up to date. Nothing was changed"];
           if (plan) return ["Nothing was changed. To make these changes, run the command as root without --plan"];
+          const { url = defaultUrl } = result;
           return [
             `The service is running. Its configuration is ${result.config}`,
-            "Next, as root: lightsout status; journalctl -u lightsout",
+            `Next, as root: lightsout status${url === defaultUrl ? "" : ` --url ${shellWord(url)}`}; journalctl -u lightsout`,
           ];
         });
         return "ok";

@@ -31,7 +31,8 @@ test("the plan names every change and makes none, the installation makes the sam
   expect(await site.install("--plan")).toEqual({ exit: 0, text: expect.stringContaining(`${steps.join("\n")}\nNothing was changed`) });
   expect(site.snapshot()).toEqual(before);
 
-  expect(JSON.parse((await site.install("--json")).text)).toEqual({ steps, notes: [], config, planned: false });
+  const url = "http://127.0.0.1:7480";
+  expect(JSON.parse((await site.install("--json")).text)).toEqual({ steps, notes: [], config, planned: false, url });
   expect(site.read("/var/lib/lightsout/lightsout.db")).toBe(site.read("/site/lightsout.db"));
   expect(statSync(site.at(unit)).mode & 0o777).toBe(0o644);
 
@@ -108,6 +109,31 @@ test.each(Object.keys(refusals))("it changes nothing and says: %s", async (messa
   const before = site.snapshot();
   expect(await site.install()).toEqual({ exit: 1, text: expect.stringContaining(message) });
   expect(site.snapshot()).toEqual(before);
+});
+
+test.each([
+  ["127.0.0.1:7480", "lightsout status; "],
+  ["127.0.0.1:9000", "lightsout status --url http://127.0.0.1:9000; "],
+])("the next step reaches a service on %s", async (listen, command) => {
+  const site = createHost();
+  site.write("/site/lightsout.yaml", `http: { listen: "${listen}" }\n${machines}`);
+  expect((await site.install()).text).toContain(command);
+});
+
+test.each([
+  ["/bin/true", 0o750],
+  ["/bin/true", 0o744],
+  ["/bin", 0o700],
+])("an outlet's program is refused if %s has the mode %i, unless the service's group may own it", async (path, mode) => {
+  const site = createHost();
+  site.write("/site/lightsout.yaml", "machines: { a: { mains: { kind: command, program: /bin/true } } }");
+  site.write("/bin/true");
+  for (const open of ["/bin", "/bin/true"]) chmodSync(site.at(open), 0o755);
+  chmodSync(site.at(path), mode);
+  expect(await site.install()).toEqual({ exit: 1, text: expect.stringMatching(`chmod a\\+rx ${path}$`) });
+  expect(site.commands).toEqual([]);
+  site.systemd.hasUser = true;
+  expect((await site.install()).exit).toBe(0);
 });
 
 test("a store that is in use is not copied", async () => {
