@@ -12,6 +12,8 @@ export const isTranscribed = (kind: string): kind is TranscribedKind => transcri
 export interface Traffic {
   /** Redfish: method and path. IPMI: network function and command, in hexadecimal. AMT: class and method. */
   readonly request: string;
+  /** IPMI: the command's name and any text in the response, for the person who reviews the file. A replay ignores it. */
+  readonly note?: string;
   readonly isWrite?: true;
   readonly ifMatch?: string;
   readonly body?: unknown;

@@ -40,7 +40,7 @@ export interface Finding {
 
 const pollMs = 2000;
 const switchMs = 60_000;
-const shutdownMs = 180_000;
+export const shutdownMs = 180_000;
 const actMs = 120_000;
 
 const passed = (seen: string, expected?: unknown): Finding => ({ result: "passed", seen, expected });
@@ -127,7 +127,8 @@ const checks: Readonly<Record<CheckName, (subject: Subject) => Promise<Finding>>
   async activity({ power, signal }) {
     const { firmwareUpdate, raw, stagedUpdate, updatesUnknown } = await power.activity(signal);
     if (updatesUnknown && !firmwareUpdate) return { result: "failed", seen: "the BMC failed to list its firmware updates" };
-    return passed(raw, { isFlashing: firmwareUpdate, isStaged: stagedUpdate !== undefined });
+    const update = firmwareUpdate ? "an update is running" : stagedUpdate === undefined ? "no update reported" : "an update is staged";
+    return passed(`${update} (${raw})`, { isFlashing: firmwareUpdate, isStaged: stagedUpdate !== undefined });
   },
   async "boot-override"({ power, signal }) {
     const override = await power.bootOverride(signal);

@@ -50,8 +50,14 @@ async function findDevice({ address: given, kind: called, legacy = false, plain,
   ]);
   const device = answers[0] ?? withoutTls;
   if (device) return device;
-  throw new Failure("failed", `${address} does not answer ${kinds.map((one) => drivers[one].name).join(", ")}`, {
-    hint: "Check the address and the network, and that the protocol is enabled on the BMC. An old BMC may need --legacy, and Redfish without TLS needs --plain",
+  const names = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(kinds.map((one) => drivers[one].name));
+  const hints = [
+    `Check the address${port === undefined ? "" : ", the port"} and the network, and that the protocol is enabled on the BMC`,
+    ...(kind === "ipmi" || legacy ? [] : ["An old BMC may need --legacy"]),
+    ...(kinds.includes("redfish") && !plain ? ["Redfish without TLS needs --plain"] : []),
+  ];
+  throw new Failure("failed", `${address} does not answer ${names}${port === undefined ? "" : ` on port ${port}`}`, {
+    hint: hints.join(". "),
   });
 }
 

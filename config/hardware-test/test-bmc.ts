@@ -45,7 +45,9 @@ export async function testBmc(
   const stop = new AbortController();
   const checks: CheckLine[] = [];
 
-  const report = (check: CheckName, { result, seen }: Finding): void => {
+  const report = (check: CheckName, { result, seen: text }: Finding): void => {
+    // A driver's errors start with the machine's name, which is only the address here.
+    const seen = text.startsWith(`${bmc.address}: `) ? text.slice(bmc.address.length + 2) : text;
     checks.push({ check, result, seen });
     asked.onCheck({ check, result, seen });
   };
@@ -92,7 +94,8 @@ export async function testBmc(
     if (typeof now === "string") return now;
     if (now.found.state !== shown.state) return `the machine is ${now.found.state} now`;
     const offForMs = milliseconds(driver.offFor ?? "10s");
-    return testWrites({ subject, found: now.found, offForMs, stop: stop.signal, skip, run: (check) => run(check, subject) });
+    const announce = (wait: string): void => asked.say(`  waiting    ${wait}`);
+    return testWrites({ subject, found: now.found, offForMs, stop: stop.signal, announce, skip, run: (check) => run(check, subject) });
   };
   /** Returns what could not be restored, or why nothing was changed. */
   const test = async (): Promise<readonly string[] | string> => {

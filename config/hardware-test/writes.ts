@@ -1,6 +1,7 @@
 import type { BootOverride, Capability } from "#adapters/power/port.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
-import { describeOverride, type Finding, type Subject } from "./checks.ts";
+import { humanDuration } from "#events";
+import { describeOverride, type Finding, type Subject, shutdownMs } from "./checks.ts";
 import { readFlash } from "./readings.ts";
 import { isRestorable, restoreOverride, restorePower } from "./restore.ts";
 
@@ -19,6 +20,8 @@ export interface WriteTest {
   /** No further check starts after it has aborted. */
   readonly stop: AbortSignal;
   run(check: CheckName): Promise<Finding>;
+  /** Announces a wait, so that the test does not seem to hang. */
+  announce(wait: string): void;
   /** Gives the reason for checks that are not run. */
   skip(checks: readonly CheckName[], why: string): void;
 }
@@ -82,15 +85,20 @@ async function whyNoPowerTest({ found: { can, override, state }, subject }: Writ
 }
 
 /** Returns the reason for the checks that it has not run. */
-async function testPower({ found, offForMs, run, skip, stop, subject }: WriteTest, changes: Changes): Promise<string> {
+async function testPower({ announce, found, offForMs, run, skip, stop, subject }: WriteTest, changes: Changes): Promise<string> {
   let ended: string | undefined;
   const pause = (ms: number): Promise<void> => subject.clock.sleep(ms, stop).catch(() => undefined);
+  const stayOff = (): Promise<void> => {
+    if (!stop.aborted) announce(`${humanDuration(offForMs)} with the machine off`);
+    return pause(offForMs);
+  };
   const passes = async (check: CheckName): Promise<boolean> => {
     if (!stop.aborted) ended ??= (await readFlash({ ...subject, signal: stop }))?.why;
     if (stop.aborted) ended = "the test was interrupted";
     if (ended !== undefined) return false;
     const isFirst = !changes.power;
     changes.power = true;
+    if (check === "graceful-off") announce(`up to ${humanDuration(shutdownMs)} for the machine to shut down`);
     const { isPending, result, wasAlready } = await run(check);
     if (wasAlready && isFirst) {
       changes.power = false;
@@ -105,13 +113,13 @@ async function testPower({ found, offForMs, run, skip, stop, subject }: WriteTes
   const shutsDown = found.state === "on" && found.can.has("graceful-off");
   if (!shutsDown) skip(["graceful-off"], found.state === "on" ? "the BMC does not offer it" : "no operating system is running");
   const wasShutDown = shutsDown && (await passes("graceful-off"));
-  if (wasShutDown) await pause(offForMs);
+  if (wasShutDown) await stayOff();
   if (wasShutDown || found.state === "off") {
     if (!(await passes("power-on"))) return ended ?? "the machine did not power on";
     await pause(postMs);
   }
   if (!(await passes("force-off"))) return ended ?? "the machine did not power off";
-  await pause(offForMs);
+  await stayOff();
   await passes("repeat-off");
   if (found.state === "on") await passes("power-on");
   return ended ?? "the test has ended";

@@ -15,10 +15,11 @@ const plain = (text: string): string =>
     .replace(/ +/g, " ")
     .slice(0, 80);
 
-function rowOf({ product: { firmware = "unknown", manufacturer, model }, protocol, simulator, steps }: Transcript): string[] {
+function rowOf({ product: { firmware = "unknown", manufacturer, model }, protocol, simulator, steps, traffic }: Transcript): string[] {
   const name =
     simulator === undefined ? plain([manufacturer, model].filter(Boolean).join(" ") || "unknown") : `${plain(simulator)} (simulator)`;
-  return [name, plain(firmware), drivers[protocol].name, ...columns.map((check) => words[resultOf(steps, check)])];
+  const scope = traffic.some(({ isWrite }) => isWrite) ? "" : ", read only";
+  return [name + scope, plain(firmware), drivers[protocol].name, ...columns.map((check) => words[resultOf(steps, check)])];
 }
 
 /** The table of docs/reference/hardware.md: a row for each transcript, real products first. */

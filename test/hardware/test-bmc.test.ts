@@ -1,7 +1,10 @@
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, test } from "vitest";
 import { transcribedKinds } from "#adapters/power/transcript.ts";
+import { systemClock } from "#events";
 import { problem } from "#test/lab/redfish-replay.ts";
 import { replay } from "./replay.ts";
 import { commandFor, planted, startRig } from "./rig.ts";
@@ -44,6 +47,28 @@ describe.concurrent.for(transcribedKinds)("%s", (kind) => {
     const ran = await run(confirmed, { env: { BMC_PASSWORD: "wrong-one", AMT_PASSWORD: "wrong-one" } });
     context.expect([ran.exit, ran.hasFile]).toEqual([1, false]);
     context.expect(ran.err).toContain("Check the user name and the password");
+  });
+});
+
+describe.concurrent("the output", () => {
+  test("announces each long wait, and an IPMI transcript names its commands and shows its texts", async (context) => {
+    const { run } = await startRig(context, "ipmi");
+    const ran = await run(confirmed);
+    context.expect(ran.out).toMatch(/waiting +up to 3m for the machine to shut down\n.*graceful shutdown.*\n +waiting .* machine off\n/);
+    context.expect(ran.out).toContain("firmware activity: no update reported");
+    context.expect(ran.out).not.toContain(": 127.0.0.1: ");
+    const notes = ran.transcript().traffic.map(({ note }) => note);
+    context.expect(notes.filter((note) => !/^[A-Z]/.test(note ?? ""))).toEqual([]);
+    context.expect(notes.join("\n")).toMatch(/^Read FRU Data .*Box1.*^Chassis Control$/ms);
+  });
+
+  test("names the port that does not answer, and suggests only flags that can help", async (context) => {
+    const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    context.onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    const { err } = await commandFor(context, ["--kind", "redfish", "--port", String(port)], systemClock).run(["--legacy"]);
+    context.expect(err).toMatch(new RegExp(`does not answer Redfish on port ${port}\n.*BMC. Redfish without TLS needs --plain$`));
   });
 });
 

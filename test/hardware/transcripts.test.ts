@@ -42,6 +42,8 @@ test("a copied file becomes a row, and any other file is named in the error", (c
   const product = { manufacturer: "ACME", model: "[X|1](https://a.example)", firmware: "1.2" };
   writeFileSync(join(place, "from a user (1).txt"), `\uFEFF${JSON.stringify({ ...sushy(), simulator: undefined, product })}`);
   expect(transcriptTable(place)).toContain("| ACME X 1 (https a.example) | 1.2 | Redfish | passed | passed |");
+  writeFileSync(join(place, "reads.json"), JSON.stringify({ ...sushy(), traffic: sushy().traffic.filter(({ isWrite }) => !isWrite) }));
+  expect(transcriptTable(place)).toContain("| sushy-tools (simulator), read only |");
   writeFileSync(join(place, "notes.json"), "{}");
   expect(() => transcriptTable(place)).toThrow(/notes\.json is not a transcript/);
 });

@@ -23,6 +23,28 @@ const guid = requestName(getSystemGuid);
 const fruData = requestName(readFruData(0, 0));
 const selEntry = requestName(getSelEntry(0));
 
+const commandNames: ReadonlyMap<string, string> = new Map([
+  ...[
+    getDeviceId,
+    getChassisStatus,
+    getBootFlags,
+    getPowerReading,
+    getFruInfo,
+    getSelInfo,
+    getSystemGuid,
+    readFruData(0, 0),
+    getSelEntry(0),
+  ].map((command) => [requestName(command), command.name] as const),
+  [requestName(chassisControl("on")), "Chassis Control"],
+  [requestName(keepBootFlags), "Set System Boot Options"],
+]);
+
+/** Nobody can review hexadecimal, so the FRU's texts are repeated as they are after the anonymisation. */
+function noteOn(request: string, response: Buffer): string {
+  const texts = request === fruData ? (response.toString("latin1", 1).match(/[!-~]+( [!-~]+)*/g) ?? []) : [];
+  return [commandNames.get(request), ...texts].join(" | ");
+}
+
 const bytesOf = (hex: unknown): Buffer => Buffer.from(String(hex ?? ""), "hex");
 const answered = (traffic: readonly Traffic[], request: string): Traffic[] =>
   traffic.filter((one) => one.request === request && one.answer?.status === 0);
@@ -58,10 +80,11 @@ export const ipmiAnonymiser: Anonymiser = {
     return (one) => {
       const { answer, request } = one;
       if (!harmless.has(request) && ![guid, fruData, selEntry].includes(request)) return undefined;
-      if (!answer) return one;
+      const response = answer?.status === 0 ? convert(one, bytesOf(answer.body)) : Buffer.alloc(0);
       return {
+        note: noteOn(request, response),
         ...one,
-        answer: { status: answer.status, body: answer.status === 0 ? convert(one, bytesOf(answer.body)).toString("hex") : "" },
+        ...(answer && { answer: { status: answer.status, body: response.toString("hex") } }),
       };
     };
   },
