@@ -55,6 +55,7 @@ const direct = {
     "events/clock.ts",
   ],
   "a record that only Lightsout writes": ["config/serve/failure-record.ts"],
+  "only the first line of a script": ["adapters/power/mains/command/start-failure.ts"],
   "only the end of a log": ["config/support/support.ts"],
   streams: [
     "adapters/netboot/assets.ts",
