@@ -46,11 +46,12 @@ export const thisHost = (env: Environment): Host => ({
   monotonicMs: () => Number(process.hrtime.bigint() / 1_000_000n),
   run(name = "", ...args) {
     // After `su` without a dash, PATH lacks the folder of useradd.
-    const { error, status, stderr, stdout } = spawnSync(name, args, {
+    const child = spawnSync(name, args, {
       encoding: "utf8",
       env: { ...env, PATH: `${env.PATH}:/usr/sbin:/sbin` },
     });
-    return { ok: status === 0, output: (error?.message ?? (status === 0 ? stdout : stderr)).trim() };
+    const ok = child.status === 0;
+    return { ok, output: (child.error?.message ?? (ok ? child.stdout : child.stderr)).trim() };
   },
 });
 

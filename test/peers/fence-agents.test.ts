@@ -159,8 +159,8 @@ systemctl daemon-reload; systemctl start lightsout
 cp /var/lib/lightsout/ended /out/programs; journalctl -u lightsout > /out/journal`;
   const left = await inBootedHost(nspawn ?? "", script);
   expect(JSON.parse(left.get("programs") ?? "[]"), left.get("journal")).toMatchObject([
-    { status: 0, stdout: "Success: Powered ON\n" },
-    { status: 1, stderr: expect.stringContaining("Read-only file system") },
-    { status: 2, stdout: "Status: OFF\n" },
+    { status: 0, output: "Success: Powered ON\n" },
+    { status: 1, errors: expect.stringContaining("Read-only file system") },
+    { status: 2, output: "Status: OFF\n" },
   ]);
 });

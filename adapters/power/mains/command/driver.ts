@@ -58,7 +58,7 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
   const failure = (operation: string, effect: Effect, ended: Ended, hint: string): DeviceError => {
     const { status } = ended;
     const how = status === "timeout" ? "timed out" : typeof status === "number" ? `exited with ${status}` : `was killed by ${status}`;
-    const output = summaryOf(`${ended.stdout}\n${ended.stderr}`, parameters);
+    const output = summaryOf(`${ended.output}\n${ended.errors}`, parameters);
     const message = output === "" ? `${program} ${how}, and printed nothing` : `${program} ${how}: ${output}`;
     // Agents report a wrong password like a device that is down, so no failure counts as a rejected login.
     return new DeviceError(status === "timeout" ? "LO_BMC_TIMEOUT" : "LO_BMC_REFUSED", { target, operation, effect }, message, { hint });
@@ -78,7 +78,7 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
       // The program is started only after the gate. If it waited for its input and Lightsout died, it would get no action.
       await permit.gate();
       const ended = await run(`switch ${action}`, action, lines, permit.signal);
-      if (ended.status === 0) return summaryOf(ended.stdout, parameters) || "exit code 0";
+      if (ended.status === 0) return summaryOf(ended.output, parameters) || "exit code 0";
       throw failure(`switch ${action}`, "unknown", ended, "Check the device; it may have switched anyway");
     },
     watts: async () => undefined,
@@ -87,14 +87,14 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
     async mistakes(signal) {
       // A program that cannot be started is reported by the reading of the state.
       const ended = await readings.with("std", () => run("read metadata", "metadata", [], signal)).catch(() => undefined);
-      return ended?.status === 0 ? await compareWithMetadata(ended.stdout, parameters) : [];
+      return ended?.status === 0 ? await compareWithMetadata(ended.output, parameters) : [];
     },
   };
 }
 
 /** The exit code and the output must agree, because Python and sh also exit with 2 if a script is missing or malformed. */
-function statusIn({ status, stdout }: Ended): PowerStatus | undefined {
-  const said = new Set(stdout.split("\n").flatMap((line) => (line.startsWith("Status:") ? line.trim() : [])));
+function statusIn({ status, output }: Ended): PowerStatus | undefined {
+  const said = new Set(output.split("\n").flatMap((line) => (line.startsWith("Status:") ? line.trim() : [])));
   if (said.size !== 1) return undefined;
   if (status === 0 && said.has("Status: ON")) return { state: "on", raw: "Status: ON" };
   return status === 2 && said.has("Status: OFF") ? { state: "off", raw: "Status: OFF" } : undefined;

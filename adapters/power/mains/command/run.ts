@@ -6,8 +6,8 @@ import { signalGroup } from "../../../process-group.ts";
 export interface Ended {
   /** The exit code, the name of a signal, or `timeout` if it was stopped here. */
   readonly status: number | NodeJS.Signals | "timeout";
-  readonly stdout: string;
-  readonly stderr: string;
+  readonly output: string;
+  readonly errors: string;
 }
 
 /** How much of each output is kept, in characters. The longest metadata of Debian's agents has less than a tenth of this. */
@@ -26,11 +26,11 @@ export function runProgram(program: string, input: string, stop: AbortSignal): P
     if (child.pid === undefined) return;
     // A program may exit without reading its input.
     child.stdin.on("error", () => undefined).end(input);
-    const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
+    const [output, errors] = [collect(child.stdout), collect(child.stderr)];
     const end = (status: Ended["status"]): void => {
       stop.removeEventListener("abort", onAbort);
       for (const stream of [child.stdin, child.stdout, child.stderr]) stream.destroy();
-      resolve({ status, stdout: stdout(), stderr: stderr() });
+      resolve({ status, output: output(), errors: errors() });
     };
     const onAbort = (): void => {
       signalGroup(child.pid, "SIGKILL");
