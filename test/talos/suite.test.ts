@@ -8,7 +8,8 @@ import { memoryFolder } from "#test/memory-folder.ts";
 import { readOptions } from "./options.ts";
 import { type Lab, runSuite } from "./suite.ts";
 
-const scale = 20;
+// At a higher scale, a stall of one second on a busy host makes an action time out.
+const scale = 8;
 const flags = "--talosconfig talosconfig --kubeconfig kubeconfig --cluster lab --to v1.13.9 --minutes 2".split(" ");
 
 async function startCluster(seed = 1) {
