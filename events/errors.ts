@@ -133,6 +133,9 @@ export function effectOf(error: unknown): Effect {
   return error instanceof RefusedError ? "none" : "unknown";
 }
 
+/** Whether a device may have carried out the request that has failed with this error. */
+export const hasUnknownEffect = (error: unknown): boolean => error instanceof DeviceError && error.effect === "unknown";
+
 /**
  * The shortest pause after a temporary refusal that certainly had no effect; `undefined` for any other error. An act may have wrapped the
  * refusal in a `RefusedError`, which ends the run if the refusal lasts.

@@ -52,6 +52,7 @@ export {
   effectOf,
   explain,
   GateClosedError,
+  hasUnknownEffect,
   ignoreDeviceFailure,
   isDeviceFailure,
   isRejection,

@@ -3,8 +3,8 @@ import type { CheckName, CheckResult } from "#adapters/power/transcript.ts";
 import {
   type ActVerb,
   type Clock,
-  DeviceError,
   explain,
+  hasUnknownEffect,
   humanDuration,
   isPlaceholderUuid,
   LightsoutError,
@@ -52,8 +52,6 @@ export function findingOf(error: unknown): Finding {
   return { result: error instanceof UnsupportedError ? "not-tried" : "failed", seen: explain(error), error: code };
 }
 
-export const mayHaveActed = (error: unknown): boolean => error instanceof DeviceError && error.effect === "unknown";
-
 /** There is no store and no guard: the person at the terminal has agreed. */
 const permitFor = ({ machine }: Power, verb: ActVerb): Permit =>
   mintPermit({ run: "test-bmc", step: verb, attempt: 1, machine, verb, gate: async () => undefined, signal: AbortSignal.timeout(actMs) });
@@ -76,7 +74,7 @@ async function switchPower(subject: Subject, verb: ActVerb, request: (permit: Pe
   const { clock, power, withinMs = verb === "power-off" ? shutdownMs : switchMs } = subject;
   const wanted = verb === "power-on" ? "on" : "off";
   const { answer, did } = await send(subject, verb, request).catch((error: unknown): Receipt => {
-    if (mayHaveActed(error)) return { did: "sent", answer: explain(error) };
+    if (hasUnknownEffect(error)) return { did: "sent", answer: explain(error) };
     throw error;
   });
   if (did === "already") return { ...notTried(`the machine was ${wanted} already`), wasAlready: true };

@@ -12,6 +12,7 @@ import { present, shellWord } from "#events";
 import { keysOf, settingsOf } from "../init/device.ts";
 import { type Answer, isPlain, probe } from "../init/probe.ts";
 import { agrees, askFor, described, noTerminal } from "../init/questions.ts";
+import { fileReference } from "../init/secret-files.ts";
 import { type Environment, readReference } from "../schema/secret.ts";
 
 /** A BMC whose driver can write a transcript. */
@@ -94,7 +95,7 @@ async function readPassword({ passwordEnv, passwordFile, terminal }: BmcTestOpti
     throw new Failure("usage", "--password-env takes the name of an environment variable", {
       hint: `For example: --password-env ${shellWord(usual)}`,
     });
-  const reference = passwordFile === undefined ? `\${env:${passwordEnv ?? usual}}` : `\${file:${passwordFile}}`;
+  const reference = passwordFile === undefined ? `\${env:${passwordEnv ?? usual}}` : fileReference(passwordFile);
   const found = readReference(reference, { env, folder: process.cwd() });
   if (found && "secret" in found) return found.secret;
   if (passwordFile !== undefined)

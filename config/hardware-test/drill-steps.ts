@@ -1,7 +1,7 @@
 import type { Powers, Receipt } from "#adapters/power/port.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
-import { GateClosedError, pauseAfterRefusal } from "#events";
-import { type Finding, findingOf, mayHaveActed, notTried } from "./checks.ts";
+import { GateClosedError, hasUnknownEffect, pauseAfterRefusal } from "#events";
+import { type Finding, findingOf, notTried } from "./checks.ts";
 import type { Recorder } from "./recorder.ts";
 
 export type Device = ReturnType<Powers["of"]>;
@@ -25,7 +25,7 @@ export function createStepWatcher(recorder: Recorder): (power: Device) => Device
     } catch (error) {
       // A closed gate is no result of the BMC.
       step.end(error instanceof GateClosedError ? notTried("") : findingOf(error));
-      if (mayHaveActed(error)) open = { ...step, wanted };
+      if (hasUnknownEffect(error)) open = { ...step, wanted };
       else if (pauseAfterRefusal(error) !== undefined) open = step;
       throw error;
     }

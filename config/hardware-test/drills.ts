@@ -6,7 +6,6 @@ import type { Powers } from "#adapters/power/port.ts";
 import { isTranscribed, type Tap } from "#adapters/power/transcript.ts";
 import { LightsoutError, UnsupportedError, withinOr } from "#events";
 import type { MachineConfig } from "../schema/schema.ts";
-import { anonymise } from "./anonymise/anonymise.ts";
 import { readChecks } from "./checks.ts";
 import type { TestedBmc } from "./connect.ts";
 import { createStepWatcher, type Device } from "./drill-steps.ts";
@@ -91,7 +90,9 @@ export function createDrillTranscripts(
       }
       recordings.delete(name);
       const known = { names: [name, node ?? name], serials: serial ? [serial] : [], uuids: uuid ? [uuid] : [], macs };
-      return anonymise(recording.recorder.recorded(), { source: "drill", bmc: recording.bmc, known });
+      const recorded = recording.recorder.recorded();
+      const { anonymise } = await import("./anonymise/anonymise.ts");
+      return anonymise(recorded, { source: "drill", bmc: recording.bmc, known });
     },
   };
 }

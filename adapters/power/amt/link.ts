@@ -1,4 +1,4 @@
-import { DeviceError, type DeviceErrorCode, type Effect, type Permit } from "#events";
+import { DeviceError, type DeviceErrorCode, type Effect, hasUnknownEffect, type Permit } from "#events";
 import { createDigest } from "../digest.ts";
 import { createGovernor } from "../governor.ts";
 import { brokeOff, type Connection, createConnection, type HttpAnswer, type HttpDevice } from "../http.ts";
@@ -81,7 +81,7 @@ export function createLink(options: HttpDevice): Link {
     const request = { method: "POST", path: wsmanPath, operation, headers, body: message, signal } as const;
     const changes = gate !== undefined;
     const answer = await connection.exchange({ ...request, gate, changes }).catch(async (error: unknown) => {
-      if (!changes || (error instanceof DeviceError && error.effect === "unknown")) await report(message, changes);
+      if (!changes || hasUnknownEffect(error)) await report(message, changes);
       throw error;
     });
     await report(message, changes, answer);

@@ -1,4 +1,4 @@
-import { DeviceError, present } from "#events";
+import { hasUnknownEffect, present } from "#events";
 import { at } from "../fields.ts";
 import type { Exchange } from "../http.ts";
 import type { TrafficListener } from "../transcript.ts";
@@ -25,7 +25,7 @@ export function reportTraffic(
       listener.traffic({ ...asked, answer: { status: reply.status, headers: kept, body: reply.body } });
     },
     (error: unknown) => {
-      const wasSent = !changes || (error instanceof DeviceError && error.effect === "unknown");
+      const wasSent = !changes || hasUnknownEffect(error);
       if (wasSent) listener.traffic(asked);
     },
   );
