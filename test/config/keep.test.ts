@@ -3,7 +3,7 @@ import { parseConfig } from "#config/load.ts";
 import { retentionOf } from "#config/wire/stores.ts";
 import { systemClock } from "#events";
 import { createRig } from "#test/events/runtime/rig.ts";
-import { embedded, newSite } from "./backup/site.ts";
+import { embedded, newSite } from "./commands/backup/site.ts";
 
 const day = 86_400_000;
 const keepOf = (text: string) => parseConfig(`keep: { ${text} }`, { file: "lightsout.yaml", folder: "/", env: {} }).keep;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { examine, one } from "#test/config/doctor/examined.ts";
+import { examine, one } from "#test/config/commands/doctor/examined.ts";
 import { boardSerialOf } from "#test/lab/redfish-resources.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 

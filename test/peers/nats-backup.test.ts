@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { createNatsStore, inspectNats } from "#adapters/nats/mod.ts";
 import { natsAddress, openFiller } from "#config/wire/stores.ts";
 import { builtinEvents, createBus, powerCycle, storeFormat } from "#events";
-import { movesContract } from "#test/config/backup/moves.ts";
-import { embedded, newSite } from "#test/config/backup/site.ts";
+import { movesContract } from "#test/config/commands/backup/moves.ts";
+import { embedded, newSite } from "#test/config/commands/backup/site.ts";
 import { eventually } from "#test/eventually.ts";
 import { fromFile } from "./deployed-nats.ts";
 import { type NatsServer, startConfiguredNats, startNatsCluster } from "./nats-server.ts";

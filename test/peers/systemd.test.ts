@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { box, site as labSite } from "#test/config/init/cluster/site.ts";
+import { box, site as labSite } from "#test/config/commands/init/cluster/site.ts";
 import { read, shellBlocks } from "#test/docs/pages.ts";
 import { canBoot, inBootedHost } from "./booted-host.ts";
 import { peer } from "./peer.ts";

@@ -4,7 +4,7 @@ import type { BmcAbout } from "#adapters/power/port.ts";
 import { proxmox as driver } from "#adapters/power/proxmox/driver.ts";
 import { Secret } from "#adapters/values.ts";
 import { steadyClock } from "#events/testing/mod.ts";
-import { newFile } from "#test/config/init/run.ts";
+import { newFile } from "#test/config/commands/init/run.ts";
 import { reads, simulated } from "#test/contracts/power/rig.ts";
 import { powerContract, powerFaultContract } from "#test/contracts/power.ts";
 import { eventually } from "#test/eventually.ts";
