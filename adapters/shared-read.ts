@@ -1,5 +1,4 @@
-import { type Clock, shareReadings } from "#events";
-import { raceAbort } from "./race-abort.ts";
+import { type Clock, raceAbort, shareReadings } from "#events";
 
 /**
  * Like `shareReadings`, but readings begin at least `spacingMs` apart. A caller's signal ends only its own wait, so `read` needs a timeout

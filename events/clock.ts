@@ -54,16 +54,6 @@ export function scaledClock(factor: number): Clock {
   return { now: () => wall + mono(), mono, sleep: (ms, signal) => systemClock.sleep(ms / factor, signal) };
 }
 
-/** The result of `work`, or `fallback` if it takes longer than `ms`. The work is not cancelled. */
-export async function withinOr<Result>(clock: Clock, ms: number, work: Promise<Result>, fallback: Result): Promise<Result> {
-  const done = new AbortController();
-  try {
-    return await Promise.race([work, clock.sleep(ms, done.signal).then(() => fallback)]);
-  } finally {
-    done.abort("done");
-  }
-}
-
 /** One timer that is shared by many listeners. A timer for each of them would cost more than most runs do. */
 export interface SharedTimer {
   /** Calls `listener` at every tick until the returned function is called. The first tick comes after at most one interval. */

@@ -1,5 +1,6 @@
 import type { Problem } from "./attention/problem.ts";
 import { type Clock, createSharedTimer, type SharedTimer } from "./clock.ts";
+import { minuteMs } from "./duration.ts";
 import { explain, LightsoutError } from "./errors.ts";
 import type { RuntimeContext, RuntimeLog } from "./runtime/context.ts";
 
@@ -20,7 +21,6 @@ export interface ControllerHealth {
 /** Whether a controller's state is a problem. */
 export const isBroken = ({ state }: Pick<ControllerHealth, "state">): boolean => state === "failing" || state === "hung";
 
-const minuteMs = 60_000;
 /** Failures for this long are a problem, and so is work without progress. Counted in timer ticks, so a paused process adds no time. */
 const limitMinutes = 5;
 

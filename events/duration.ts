@@ -3,7 +3,11 @@ import { LightsoutError } from "./errors.ts";
 /** A length of time as people write it: `"500ms"`, `"90s"`, `"5m"`, `"6h"`, `"7d"`. */
 export type Duration = `${number}${"ms" | "s" | "m" | "h" | "d"}`;
 
-const unit = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+export const minuteMs = 60_000;
+export const hourMs = 60 * minuteMs;
+export const dayMs = 24 * hourMs;
+
+const unit = { ms: 1, s: 1000, m: minuteMs, h: hourMs, d: dayMs } as const;
 /** The format of a duration. */
 export const durationPattern = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
 

@@ -145,16 +145,10 @@ export function pauseAfterRefusal(error: unknown): number | undefined {
   return refusal instanceof DeviceError && refusal.effect === "none" ? refusal.retryAfterMs : undefined;
 }
 
-/** Whether a device or another system has failed, refused or timed out, as opposed to a failure of the store or a bug. */
+/** Whether a device or another system has failed, refused or timed out, as opposed to a bug, a failure of the store or a lost run. */
 export function isDeviceFailure(error: unknown): boolean {
-  if (error instanceof LightsoutError) return !error.code.startsWith("LO_STORE");
+  if (error instanceof LightsoutError) return !error.code.startsWith("LO_STORE") && error.code !== "LO_RUN_LOST";
   return error instanceof Error && (error.name === "TimeoutError" || error.name === "AbortError");
-}
-
-/** For `catch` in a controller: one device that fails is no failure of the controller. Throws every other error again. */
-export function ignoreDeviceFailure(error: unknown): undefined {
-  if (isDeviceFailure(error)) return undefined;
-  throw error;
 }
 
 /** A thrown value as one line for a person: its message and its hint. */

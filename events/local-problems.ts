@@ -2,7 +2,8 @@ import { traitsOf } from "./attention/kinds.ts";
 import type { Attention, AttentionEntry } from "./attention/list.ts";
 import { type Problem, problemId } from "./attention/problem.ts";
 import { renderProblem } from "./attention/render.ts";
-import { type Clock, withinOr } from "./clock.ts";
+import type { Clock } from "./clock.ts";
+import { withinOr } from "./time-limits.ts";
 
 /** A problem of Lightsout itself, which this process knows without its store. */
 export interface LocalProblem extends Omit<Problem, "afterMs"> {

@@ -22,7 +22,7 @@ export * from "./catalogue/mod.ts";
 export { functionsIn, orderedBy } from "./chain.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
-export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
+export { createAges, scaledClock, systemClock } from "./clock.ts";
 export { type Controller, type ControllerContext, type Release, type Round, type RunningController, runController } from "./controller.ts";
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
@@ -43,7 +43,17 @@ export type {
 } from "./define-event.ts";
 export { defineEvent, stableId } from "./define-event.ts";
 export type { Duration } from "./duration.ts";
-export { durationPattern, durationSpelling, humanDuration, isDuration, milliseconds, readDuration } from "./duration.ts";
+export {
+  dayMs,
+  durationPattern,
+  durationSpelling,
+  hourMs,
+  humanDuration,
+  isDuration,
+  milliseconds,
+  minuteMs,
+  readDuration,
+} from "./duration.ts";
 export type { DeviceErrorCode, Effect } from "./errors.ts";
 export {
   BusyError,
@@ -53,7 +63,6 @@ export {
   explain,
   GateClosedError,
   hasUnknownEffect,
-  ignoreDeviceFailure,
   isDeviceFailure,
   isRejection,
   LightsoutError,
@@ -124,12 +133,12 @@ export {
   standingOrderCode,
   switchedOffBy,
 } from "./ledger.ts";
-export { listed } from "./listed.ts";
 export type { LocalProblem } from "./local-problems.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, mapInSlices, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
+export { oneAtATime, oneAtATimeByKey } from "./one-at-a-time.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
 export { awaitsConfirmation, confirmMs, nextFaults, partFaultsRecord, partKey, type TrackedFault } from "./part-faults.ts";
@@ -159,6 +168,7 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
+export { answerOrReason, ifAnswered, ignoreDeviceFailure } from "./readings.ts";
 export { createRecords, followBucket, type Records } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
@@ -210,7 +220,6 @@ export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./ru
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { overdueId } from "./runtime/run/restart.ts";
-export { withTimeout } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.ts";
@@ -235,8 +244,10 @@ export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { summaryWithJournal } from "./summary-with-journal.ts";
+export { raceAbort, withDeadline, withinOr, withTimeout } from "./time-limits.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
 export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { isUnlisted, unlistedName } from "./unlisted.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
+export { abridged, counted, listed, plural } from "./words.ts";
 export { withWriteHealth } from "./write-health.ts";

@@ -1,4 +1,5 @@
 // Which faults of a machine's parts last, from one reading of its BMC to the next.
+import { hourMs } from "./duration.ts";
 import type { Hardware, PartFault, PartKind } from "./hardware-seen.ts";
 import type { BmcAlert } from "./power-seen.ts";
 import { machineRecord } from "./typed-records.ts";
@@ -26,7 +27,6 @@ export const partFaultsRecord = machineRecord<PartFaults>("seen", "part-faults."
 
 /** The time between the reading that shows a change and the one that confirms it. */
 export const confirmMs = 15 * 60_000;
-const hourMs = 3_600_000;
 
 /** BMCs do not say in any common way which part an event is about. */
 const partWords: Readonly<Record<PartKind, RegExp>> = {

@@ -1,6 +1,7 @@
 import { controlPlaneLost } from "./catalogue/cluster.ts";
 import { nodeLost } from "./catalogue/node.ts";
 import { type Controller, type ControllerContext, type Round, runController } from "./controller.ts";
+import { minuteMs } from "./duration.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
 import { lastDisruption } from "./journal-queries.ts";
@@ -85,8 +86,6 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
   }
   return reported;
 }
-
-const minuteMs = 60_000;
 
 /** How often open incidents are checked even without an event, because many obstacles end without one. */
 const checkMs = 5 * minuteMs;

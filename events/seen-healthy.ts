@@ -1,4 +1,5 @@
 import type { Clock } from "./clock.ts";
+import { minuteMs } from "./duration.ts";
 import type { EventStore } from "./store.ts";
 import { machineRecord, singleRecord } from "./typed-records.ts";
 
@@ -23,7 +24,6 @@ export interface SeenHealthy {
   note(machine: string, watch: number): Promise<void>;
 }
 
-const minuteMs = 60_000;
 /** After this time without a watcher, nobody knows why a machine went off. */
 const gapMs = 15 * minuteMs;
 

@@ -1,7 +1,6 @@
-import { readDuration } from "#plain";
+import { dayMs, readDuration } from "#plain";
 import { Failure } from "./failure.ts";
 
-const dayMs = 86_400_000;
 const pattern = /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d?):(\d\d)(:\d\d)?(?:\.\d+)?(Z|[+-](?:[01]\d|2[0-3]):[0-5]\d)?$/;
 
 // A "wall" time is what a local clock shows, counted as if that were UTC.

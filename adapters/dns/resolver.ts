@@ -1,8 +1,7 @@
 import dns from "node:dns";
 import { isIP } from "node:net";
 import { promisify } from "node:util";
-import { type Clock, withinOr } from "#events";
-import { raceAbort } from "../race-abort.ts";
+import { type Clock, dayMs, raceAbort, withinOr } from "#events";
 import type { Resolver } from "./port.ts";
 import { readServers } from "./servers.ts";
 
@@ -38,7 +37,6 @@ const slowMs = 500;
 const timeoutMs = 5000;
 const refreshMs = 15_000;
 const keepDays = 30;
-const dayMs = 86_400_000;
 
 // Taken before `installResolver` replaces it.
 const systemLookup = promisify(dns.lookup);

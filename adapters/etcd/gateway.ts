@@ -1,8 +1,7 @@
 import { Agent, request } from "undici";
 import { z } from "zod";
-import { explain, LightsoutError } from "#events";
+import { explain, LightsoutError, raceAbort } from "#events";
 import { readText } from "../files/read.ts";
-import { raceAbort } from "../race-abort.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Etcd } from "./port.ts";
 

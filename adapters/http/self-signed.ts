@@ -26,10 +26,10 @@ import {
   Validity,
   Version,
 } from "@peculiar/asn1-x509";
+import { dayMs } from "#events";
 
 // The ASN.1 packages have 80 files, and most starts make no certificate. So load this file with `import()`.
 
-const dayMs = 86_400_000;
 const ecdsaWithSha256 = "1.2.840.10045.4.3.2";
 const commonName = "2.5.4.3";
 

@@ -3,8 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { promisify } from "node:util";
 import { Agent, request } from "undici";
-import { explain, LightsoutError } from "#events";
-import { raceAbort } from "../race-abort.ts";
+import { explain, LightsoutError, raceAbort } from "#events";
 import { hostOf } from "../url-host.ts";
 import type { Os, Probed } from "./port.ts";
 

@@ -1,4 +1,5 @@
 import type { Clock } from "#events";
+import { minuteMs } from "#events";
 import type { Reread, Secret } from "../values.ts";
 
 /** A password as it was loaded, and how to read its file again. */
@@ -33,7 +34,6 @@ export interface Password {
   hint(): string | undefined;
 }
 
-const minuteMs = 60_000;
 /** The pause after each rejection in a row. Some BMCs lock an account at the third failure in a minute, others at the fifth in ten. */
 const pausesMs: readonly number[] = [0, minuteMs, 5 * minuteMs];
 const longestPauseMs = 15 * minuteMs;

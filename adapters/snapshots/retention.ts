@@ -1,3 +1,5 @@
+import { dayMs } from "#events";
+
 /** How many snapshots to keep: the newest ones, and the newest one of each of the last days and weeks that have any. */
 export interface Keep {
   readonly last: number;
@@ -5,7 +7,6 @@ export interface Keep {
   readonly weekly: number;
 }
 
-const dayMs = 86_400_000;
 /** Days since the epoch, and weeks that begin on Monday (1970-01-01 was a Thursday), both in UTC. */
 const dayOf = (at: number) => Math.floor(at / dayMs);
 const weekOf = (at: number) => Math.floor((dayOf(at) + 3) / 7);

@@ -1,4 +1,4 @@
-import { raceAbort } from "../race-abort.ts";
+import { raceAbort } from "#events";
 
 /** A byte stream that remembers the error of its source, so that this error is not reported as a storage failure. */
 export interface Source {

@@ -1,8 +1,7 @@
 import type { Socket } from "node:net";
 import { Agent, type buildConnector } from "undici";
 import { z } from "zod";
-import { type Clock, DeviceError, explain, humanDuration, LightsoutError } from "#events";
-import { raceAbort } from "../race-abort.ts";
+import { type Clock, DeviceError, explain, humanDuration, LightsoutError, raceAbort } from "#events";
 
 /** How to reach the server of a storage gate. */
 export interface GateServer {

@@ -1,7 +1,8 @@
+import { minuteMs } from "#events";
+
 const days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 const day = 24 * 60;
 const week = 7 * day;
-const minuteMs = 60_000;
 
 /** Quiet hours in minutes of local time: they begin at `from` in each day or week (`every`), counted from Monday 00:00. */
 export interface QuietHours {

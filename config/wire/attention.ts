@@ -6,8 +6,10 @@ import type { Snapshots } from "#adapters/snapshots/port.ts";
 import {
   type Clock,
   type Command,
+  dayMs,
   type EventStore,
   explain,
+  hourMs,
   lightsout,
   listed,
   machinesOfWorkers,
@@ -18,7 +20,6 @@ import { expiresSoonMs, renewKubeconfig } from "../login-expiry.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
 
-const hourMs = 3_600_000;
 const askMs = 10_000;
 
 /** Calls `find` at most once an hour, and returns its last result in between. */
@@ -71,8 +72,6 @@ const tooOld = (newest: number | undefined, due: number): Problem => ({
   machines: [],
   commands: [lightsout("runs", undefined, "--function", "etcd-snapshot"), lightsout("snapshot")],
 });
-
-const dayMs = 24 * hourMs;
 
 /** A login with an end, and how a person renews it. */
 interface Login {

@@ -1,10 +1,11 @@
 // Faults that people have decided to live with. An acceptance covers the faults that were listed when it was given, and ends with them.
-import { listed } from "../listed.ts";
+
 import { personText } from "../person-text.ts";
 import { createRecords } from "../records.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { type EventStore, encodeToken } from "../store.ts";
 import { machineRecord } from "../typed-records.ts";
+import { listed } from "../words.ts";
 import { lightsout } from "./command.ts";
 import { kindOfEntry } from "./entry.ts";
 import type { ProblemKind } from "./kinds.ts";

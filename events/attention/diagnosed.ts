@@ -1,6 +1,6 @@
 // How the diagnoses of machines join the other problems. A machine that a problem already names as down gets its cause into that problem.
 // The other machines get one problem for each cause.
-import { listed } from "../listed.ts";
+import { listed } from "../words.ts";
 import { type Command, isCommand, lightsout } from "./command.ts";
 import { traitsOf } from "./kinds.ts";
 import { type Advice, type Problem, problemId } from "./problem.ts";

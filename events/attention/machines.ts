@@ -1,9 +1,9 @@
 import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
-import { listed } from "../listed.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
+import { listed } from "../words.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";

@@ -1,5 +1,5 @@
 import { isAsleep, type LedgerEntry } from "../ledger.ts";
-import { listed } from "../listed.ts";
+import { listed } from "../words.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
 import type { SiteRecords } from "./site.ts";

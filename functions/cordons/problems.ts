@@ -2,6 +2,7 @@ import {
   type Command,
   followEndings,
   groupByPlace,
+  hourMs,
   type LedgerEntry,
   lightsout,
   listed,
@@ -11,8 +12,6 @@ import {
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
-
-const hourMs = 3_600_000;
 
 /** Lists what can reject a change of a Node. */
 export const listAdmission: Command = program(

@@ -1,13 +1,12 @@
-import { type Controller, type Round, type RuntimeContext, resyncMs, shareOf, withTimeout } from "#events";
+import { type Controller, dayMs, minuteMs, type Round, type RuntimeContext, resyncMs, shareOf, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { followOutages, outageKey, outageRecords, type RecentOutages } from "../outages/records.ts";
-import { dayMs, type OutageRecord } from "../outages/rules/outage.ts";
+import type { OutageRecord } from "../outages/rules/outage.ts";
 import type { RecentOutput } from "./recent-output.ts";
 import { crashesOf, type Finding, removeExpiredCrashes, saveFindings } from "./records.ts";
 import { findTellingLine } from "./rules/telling-line.ts";
 import { attempt, type CrashDevices, readBmcLog, readKernelLog } from "./sources.ts";
 
-const minuteMs = 60_000;
 /** How long before an outage a line can still explain it. */
 const lookBackMs = 15 * minuteMs;
 /** How long after the end of an outage a source that failed is retried. */

@@ -1,4 +1,4 @@
-import { bucketCopy, driftCheckRequested, singleRecord, stableId, type Worker } from "#events";
+import { bucketCopy, driftCheckRequested, hourMs, singleRecord, stableId, type Worker } from "#events";
 import { isOnTrial, type Trial, trialRecord } from "../fleet/trials.ts";
 import { differs, type Survey, type Surveyed } from "./survey.ts";
 import { tokenOf, tokensIn } from "./tokens.ts";
@@ -11,7 +11,6 @@ interface Compared {
 }
 
 const comparedRecord = singleRecord<Compared>("seen", "drift.compared");
-const hourMs = 3_600_000;
 /** An event whose run has not begun after this long will get none. */
 export const beginsWithinMs = 600_000;
 

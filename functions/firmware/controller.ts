@@ -1,5 +1,6 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import {
+  answerOrReason,
   bucketCopy,
   type Controller,
   groupByPlace,
@@ -15,7 +16,6 @@ import {
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
-import { answerOrReason } from "../probes/lost.ts";
 import { createFlashes, flashRecord } from "./records.ts";
 import { afterNode, type FlashRecord, flashOf, flashText } from "./rules/flash.ts";
 

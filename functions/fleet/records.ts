@@ -1,6 +1,6 @@
 import { keepsGpuPodsOffForUs, noGpuPods } from "#adapters/cluster/port.ts";
 import type { Amounts, SavedNode, Template } from "#adapters/scheduling/port.ts";
-import { createRecords, type EventStore, encodeToken, isSameJson, stableId } from "#events";
+import { createRecords, dayMs, type EventStore, encodeToken, isSameJson, stableId } from "#events";
 import { defaultWakesPerDay, type Scale } from "../rules/policy.ts";
 
 // All times in these records are milliseconds since the epoch.
@@ -257,8 +257,6 @@ export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | u
   idleWatts === undefined || !sleep?.off
     ? undefined
     : (Math.max(0, idleWatts - (standbyWatts ?? 0)) * Math.max(0, now - sleep.off.at)) / 3_600_000;
-
-export const dayMs = 86_400_000;
 
 /** Says that the machine was woken too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
 export function wornBy({ lately = [] }: Learned, scale: Scale | undefined, now: number): string | undefined {

@@ -10,6 +10,7 @@ import {
   failedRevival,
   type Hold,
   hasActed,
+  hourMs,
   type LedgerEntry,
   lastDisruption,
   offSince,
@@ -64,8 +65,6 @@ export interface MachineRestrictions {
   /** The run that has asked the machine's BMC to restart within the last hour, or may have. */
   recentBmcRestart?(machine: string): Promise<string | undefined>;
 }
-
-const hourMs = 3_600_000;
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
 export function leftAlone(

@@ -1,5 +1,5 @@
 import type { Talos } from "#adapters/os/port.ts";
-import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
+import { type Clock, createGpuRecords, DeviceError, dayMs, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
@@ -31,8 +31,6 @@ async function readTalos(talos: Talos, signal: AbortSignal | undefined) {
   const [{ driver, gpus }, log] = await Promise.all([talos.gpus(signal), readKernelLog(talos.dmesg({}, signal))]);
   return { log, driver: driver ?? log.driver, gpus: gpus.map((gpu) => ({ ...log.names.get(gpu.address), ...gpu })) };
 }
-
-const dayMs = 86_400_000;
 
 /**
  * A GPU may have been reset, or have worked for weeks, since an Xid that is more than a day old. So such a line is only a hint. What the

@@ -3,6 +3,7 @@ import type { Activity } from "#adapters/power/port.ts";
 import {
   type ActIntent,
   type ActVerb,
+  answerOrReason,
   commandText,
   type Entry,
   firmwareUpdateRequested,
@@ -18,7 +19,6 @@ import type { Ports } from "../define.ts";
 import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
 import { changesFirmware, leftForNextBoot } from "../firmware/rules/journal.ts";
-import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
 import { type Answer, allow, ask, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 

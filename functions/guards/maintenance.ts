@@ -1,8 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
+import { type ActIntent, answerOrReason, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
 import { type MaintenanceMark, maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
-import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
 import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 

@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  answerOrReason,
   createSlot,
   cutsPower,
   type GuardSources,
@@ -18,7 +19,7 @@ import { memberWitness, type QuorumSeen, whyNeedless } from "../control-plane/ru
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { answerOrReason, bootTimeout } from "../probes/lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { askMember, askQuorum, askWorkers } from "../probes/quorum.ts";
 import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
 import { restoresQuorum } from "../rules/acts.ts";

@@ -1,9 +1,8 @@
 import type { Resolver } from "#adapters/dns/port.ts";
-import { type Controller, encodeToken, lightsout, listed, type Problem, problemId, type RuntimeContext } from "#events";
+import { type Controller, encodeToken, lightsout, listed, minuteMs, type Problem, problemId, type RuntimeContext } from "#events";
 
 /** A DNS server that restarts notifies nobody: only this many failed rounds in a row are a problem. */
 const minRounds = 3;
-const minuteMs = 60_000;
 
 /**
  * Resolves the names that Lightsout needs ahead of time, because a chat may not be contacted before the emergency. Saves their addresses,

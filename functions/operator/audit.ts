@@ -6,6 +6,7 @@ import {
   type Entry,
   etcdSnapshotTaken,
   explain,
+  hourMs,
   isEventOf,
   journalSubject,
   type LogRecord,
@@ -131,7 +132,6 @@ const actsOf = (entries: readonly Entry[]): string[] =>
     return result === "done" ? intent.verb : `${intent.verb} (${result})`;
   });
 
-const hourMs = 3_600_000;
 const maxPerHour = 100;
 
 /** Stores notes, and logs them. A viewer can cause any number, so a worker keeps at most 100 of one kind in an hour. */

@@ -1,8 +1,8 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
-import { type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
+import { dayMs, type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, whyNotWoken } from "../fleet/fleet.ts";
-import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
+import { airingCause, type Demand, minimumCause, savingOf } from "../fleet/records.ts";
 import { upsSeen } from "../fleet/supplies.ts";
 import { peakWatts } from "../rules/watts.ts";
 import { readyAt } from "../scaling/arrival.ts";

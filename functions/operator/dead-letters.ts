@@ -1,5 +1,5 @@
 import type { DeadLetter, OperatorApi } from "#adapters/operator/port.ts";
-import { explain, isObject, LightsoutError, type LogRecord, type RuntimeContext, type RuntimeLog, readNewest } from "#events";
+import { dayMs, explain, isObject, LightsoutError, type LogRecord, type RuntimeContext, type RuntimeLog, readNewest } from "#events";
 
 interface StoredDeadLetter {
   readonly reason: string;
@@ -51,7 +51,6 @@ export function createDeadLetters({
   };
 }
 
-const dayMs = 86_400_000;
 const maxRefusedPerDay = 100;
 
 /**

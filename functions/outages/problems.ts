@@ -1,7 +1,6 @@
 import { type OutagePattern, outageCauseText } from "#adapters/operator/port.ts";
-import { lightsout, listed, type Problem, stableId } from "#events";
+import { dayMs, lightsout, listed, type Problem, stableId } from "#events";
 import { eventsOf } from "./rules/events.ts";
-import { dayMs } from "./rules/outage.ts";
 import { alternativesOf, type Pattern, patternDays } from "./rules/patterns.ts";
 
 /** A shared cause is listed until it has not recurred for this long. */

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
+import { answerOrReason, DeviceError, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { isStale, type Verdict } from "../recovery/rules/evidence.ts";
 import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
@@ -86,13 +86,3 @@ export const nobodyToAsk = (machine: string): DeviceError =>
 /** How long a boot may take before it counts as overdue: `max(5 m, 1.5 × its boot time)`. */
 export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
   `${Math.ceil(Math.max(300_000, 1.5 * milliseconds(ports.inventory.machine(machine).bootTime)) / 1000)}s`;
-
-/** Returns the answer of a BMC or an outlet, or else the reason why there is none. */
-export async function answerOrReason<Answer>(ask: () => Promise<Answer>): Promise<Answer | string> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof DeviceError || error instanceof UnsupportedError) return explain(error);
-    throw error;
-  }
-}

@@ -1,9 +1,8 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { RefusedError } from "#events";
+import { answerOrReason, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 import { type OutletIds, whyUnproven } from "../rules/mains.ts";
-import { answerOrReason } from "./lost.ts";
 
 /** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */
 export async function outletIds(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal): Promise<OutletIds> {

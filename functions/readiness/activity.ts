@@ -1,6 +1,5 @@
-import { bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, shareOf } from "#events";
+import { answerOrReason, bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, shareOf } from "#events";
 import type { Ports } from "../define.ts";
-import { answerOrReason } from "../probes/lost.ts";
 import { hindranceOfActivity } from "../recovery/rules/preconditions.ts";
 import { hindranceRecord } from "./records.ts";
 

@@ -1,9 +1,7 @@
-import { lightsout, type Problem, type RuntimeContext } from "#events";
+import { hourMs, lightsout, type Problem, type RuntimeContext } from "#events";
 import { listAdmission } from "../cordons/problems.ts";
 import type { Ports } from "../define.ts";
 import { failedTaintRecord } from "../fleet/fences.ts";
-
-const hourMs = 3_600_000;
 
 /** Reports a failed out-of-service taint for a day. Only the next fence can show that the cause is fixed, so after an hour it is news. */
 export async function findFailedTaint(

@@ -5,6 +5,7 @@ import {
   fencedNodeBooted,
   type LedgerEntry,
   maxClockSkewMs,
+  minuteMs,
   nodeReturnedLate,
   outcomeOfRun,
   type RunSummary,
@@ -23,7 +24,6 @@ import { heldByNode, holdText } from "../rules/holds.ts";
 import { type EndedRun, readEndedRun, setBy } from "./ended-runs.ts";
 
 const atOnce = 16;
-const minuteMs = 60_000;
 
 /** The pause after each attempt that has left the machine out of service. The last one repeats. */
 const pausesMs = [minuteMs, 5 * minuteMs, 30 * minuteMs, 120 * minuteMs, 720 * minuteMs];

@@ -1,6 +1,6 @@
 import type { BootSignalKind, BootSignals } from "#adapters/power/port.ts";
-import { type Clock, milliseconds } from "#events";
-import { answerOrReason, type ProbePorts } from "../probes/lost.ts";
+import { answerOrReason, type Clock, milliseconds } from "#events";
+import type { ProbePorts } from "../probes/lost.ts";
 import type { Suspect } from "./evidence.ts";
 import { hasMoved, maxGapMs, type Verdict } from "./rules/evidence.ts";
 

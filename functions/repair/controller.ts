@@ -9,6 +9,7 @@ import {
   gpusRecord,
   type LedgerEntry,
   type MachineGpus,
+  minuteMs,
   type Round,
   type RunSummary,
   type RuntimeContext,
@@ -33,7 +34,6 @@ import { keepSickStorms } from "./storms.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
 
-const minuteMs = 60_000;
 /** The functions from which the repair of a sick machine takes over, unless they have begun to restart it. */
 const yielding = ["node-lost", "gpu-repair", "reboot-request"];
 

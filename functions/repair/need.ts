@@ -1,12 +1,14 @@
 import {
   builtinTypeOf,
   createRuns,
+  dayMs,
   type EventDefinition,
   gpuReleaseRequested,
   isEndedByPerson,
   isRepair,
   isSickRepair,
   maxClockSkewMs,
+  minuteMs,
   outcomeOfRun,
   type RunStatus,
   type RuntimeContext,
@@ -34,9 +36,6 @@ export interface DueRepair {
   /** What the machine needs while this run may not begin. */
   readonly otherwise?: DueRepair | undefined;
 }
-
-const minuteMs = 60_000;
-const dayMs = 24 * 60 * minuteMs;
 
 /**
  * Publishes the event of a need, unless a repair works on the machine, a person has said no, a run has given up, or the last has only just

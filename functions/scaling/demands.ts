@@ -1,7 +1,7 @@
 import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
-import { type Ages, type Clock, createAges, forEachConcurrently, isSameJson } from "#events";
+import { type Ages, type Clock, createAges, dayMs, forEachConcurrently, isSameJson } from "#events";
 import { type Fleet, isAwake, podsToPlace, waitsForPerson } from "../fleet/fleet.ts";
-import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "../fleet/records.ts";
+import { airingCause, type Demand, minimumCause, type ScaleRecords } from "../fleet/records.ts";
 import { afterPeriod } from "./timed-wakes.ts";
 import { createJudge, type Judge, withTried } from "./tried.ts";
 import { airingAt, type Plan } from "./up.ts";

@@ -1,8 +1,8 @@
 import type { Template } from "#adapters/scheduling/port.ts";
-import { type Clock, createAges, forEachConcurrently } from "#events";
+import { type Clock, createAges, dayMs, forEachConcurrently } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSwitchedOn, type Member } from "../fleet/fleet.ts";
-import { dayMs, type Learned, type ScaleRecords, steadyMs, withTemplate } from "../fleet/records.ts";
+import { type Learned, type ScaleRecords, steadyMs, withTemplate } from "../fleet/records.ts";
 import type { IdleVerdict } from "./down.ts";
 
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */

@@ -1,4 +1,5 @@
 import {
+  dayMs,
   type Entry,
   endAsleep,
   isEventOf,
@@ -10,7 +11,7 @@ import {
   wakeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { type Backoff, createScaleRecords, dayMs, isRecent } from "../fleet/records.ts";
+import { type Backoff, createScaleRecords, isRecent } from "../fleet/records.ts";
 import { isPlanned } from "../rules/acts.ts";
 
 /** After this many failed wakes in a row, the machines are unlikely to be at fault. */

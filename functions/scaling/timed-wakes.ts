@@ -1,6 +1,6 @@
-import { groupByPlace, humanDuration, lightsout, type Problem, patienceMs } from "#events";
+import { dayMs, groupByPlace, humanDuration, lightsout, type Problem, patienceMs } from "#events";
 import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
-import { type Demand, dayMs, openRequests, type Times } from "../fleet/records.ts";
+import { type Demand, openRequests, type Times } from "../fleet/records.ts";
 import { isBootMeasured } from "./arrival.ts";
 
 // A timed wake is a request for one machine that begins later. It is only a record, so it holds nothing and needs no worker meanwhile.

@@ -1,7 +1,6 @@
-import { createMemoryStore, systemClock } from "#events";
+import { createMemoryStore, dayMs, systemClock } from "#events";
 import { createFleetPicture } from "#events/fleet-picture.ts";
 import { readReport } from "#functions/outages/report.ts";
-import { dayMs } from "#functions/outages/rules/outage.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
 import { writeHistory } from "../functions/outages/history.ts";
 

@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { raceAbort } from "#adapters/race-abort.ts";
+import { raceAbort } from "#events";
 
 /** Ends a call with this status. */
 export function refuse(code: Code, message: string): never {

@@ -1,7 +1,6 @@
 import { request as send } from "undici";
-import { type Clock, DeviceError, humanDuration, jsonOf, readAll, TooLongError, traced } from "#events";
+import { type Clock, DeviceError, humanDuration, jsonOf, raceAbort, readAll, TooLongError, traced } from "#events";
 import { gatedBody } from "../../gated-body.ts";
-import { raceAbort } from "../../race-abort.ts";
 import type { Authenticated } from "./credentials.ts";
 import { type ApiCall, protocolError, refusedError, transportError } from "./failures.ts";
 import { field, text as textOf } from "./json.ts";

@@ -1,8 +1,7 @@
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "#events";
-import { humanDuration } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { humanDuration, raceAbort } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { type Handshake, type TalosAddress, tlsHandshake } from "./handshake.ts";
 

@@ -1,7 +1,6 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { DeviceError, jsonOf, type Permit, readAll } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { DeviceError, jsonOf, type Permit, raceAbort, readAll } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { createConnector, type TlsCheck } from "../tls.ts";
 import { type RelayOptions, wrongLogin } from "./driver.ts";

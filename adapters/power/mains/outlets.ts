@@ -1,5 +1,4 @@
-import { admit, type Clock, DeviceError, milliseconds, type Permit } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { admit, type Clock, DeviceError, milliseconds, type Permit, raceAbort } from "#events";
 import { Secret } from "../../values.ts";
 import type { Misfit } from "../driver.ts";
 import { createGovernor, type Governor } from "../governor.ts";

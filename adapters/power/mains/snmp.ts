@@ -2,8 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import snmp, { type Session, type Varbind } from "net-snmp";
-import { DeviceError, type Permit } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { DeviceError, type Permit, raceAbort } from "#events";
 import type { RelayOptions } from "./driver.ts";
 
 /** A community for SNMP v2c, or a user of SNMP v3 with authentication and AES-128. */

@@ -1,5 +1,4 @@
-import { type Clock, DeviceError } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { type Clock, DeviceError, raceAbort } from "#events";
 import { numeric, text } from "../fields.ts";
 import { type Api, isElsewhere, NodeUnreachableError } from "./api.ts";
 

@@ -1,5 +1,4 @@
-import { admit, DeviceError, powerFailureOf, present, UnsupportedError, withTimeout } from "#events";
-import { raceAbort } from "../../race-abort.ts";
+import { admit, DeviceError, powerFailureOf, present, raceAbort, UnsupportedError, withTimeout } from "#events";
 import { type Fields, timeOf } from "../fields.ts";
 import type { Activity, Power, RestartRoute } from "../port.ts";
 import { controllerTypes, offered, unsupported } from "./acts.ts";

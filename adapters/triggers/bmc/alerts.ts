@@ -1,8 +1,7 @@
-import { alertsRecord, type BmcAlert, type BmcAlerts, bmcAlerted, harmless, type RuntimeContext, stableId } from "#events";
+import { alertsRecord, type BmcAlert, type BmcAlerts, bmcAlerted, harmless, hourMs, type RuntimeContext, stableId } from "#events";
 import type { BmcEvent } from "../../power/port.ts";
 import { withoutTokens } from "./destinations.ts";
 
-const hourMs = 3_600_000;
 /** Per machine, severity and hour. So warnings cannot keep a critical event out. */
 const most = 5;
 

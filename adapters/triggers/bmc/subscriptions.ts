@@ -8,13 +8,13 @@ import {
   powerRecord,
   type Round,
   type RuntimeContext,
+  raceAbort,
   shareOf,
   stableId,
   UnsupportedError,
 } from "#events";
 import { withLowPriority } from "../../power/governor.ts";
 import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
-import { raceAbort } from "../../race-abort.ts";
 import { type Destinations, withoutTokens } from "./destinations.ts";
 import { allSubscribed, type Subscribed, subscribedRecord } from "./records.ts";
 

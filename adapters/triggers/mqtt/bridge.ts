@@ -7,10 +7,10 @@ import {
   lightsout,
   type Round,
   type RuntimeContext,
+  raceAbort,
   renderProblem,
 } from "#events";
 import type { OperatorApi } from "../../operator/port.ts";
-import { raceAbort } from "../../race-abort.ts";
 import { type Broker, type Connection, withBroker } from "./broker.ts";
 import { type Buttons, createPresses, type Presses } from "./buttons.ts";
 import { createDiscovery } from "./discovery.ts";

@@ -1,7 +1,6 @@
 import { connect, type IClientOptions } from "mqtt";
-import { explain, harmless, humanDuration, LightsoutError } from "#events";
+import { explain, harmless, humanDuration, LightsoutError, raceAbort } from "#events";
 import { readText } from "../../files/read.ts";
-import { raceAbort } from "../../race-abort.ts";
 import type { Secret } from "../../values.ts";
 
 /** Where a broker is, and how to log in. `tls` names files. */

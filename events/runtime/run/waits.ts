@@ -2,7 +2,7 @@ import { humanDuration } from "../../duration.ts";
 import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
-import { sharedTimeout } from "../../timeouts.ts";
+import { type StepSignal, sleepOnClock } from "../../time-limits.ts";
 import { elapsedBetween, elapsedSince, jumpSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -288,24 +288,4 @@ const maxPauseMs = 120_000;
  */
 export function pauseOf({ runtime }: Pick<RunContext, "runtime">, sinceMs: number, leastMs: number): number {
   return Math.min(maxPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
-}
-
-/** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
-const sleepOnClock = Symbol("sleepOnClock");
-/** A signal that `withinTime` has given to some work can wait on the run's clock, at most until that work has ended. */
-type StepSignal = AbortSignal & { [sleepOnClock]?: (ms: number) => Promise<void> };
-
-/**
- * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
- * or an observation, that time passes on the run's clock.
- */
-export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortSignal {
-  const sleep = (signal as StepSignal | undefined)?.[sleepOnClock];
-  if (!signal || !sleep) return sharedTimeout(signal, ms);
-  const late = new AbortController();
-  sleep(ms).then(
-    () => late.abort(new DOMException(`no answer in ${humanDuration(ms)}`, "TimeoutError")),
-    () => undefined,
-  );
-  return AbortSignal.any([signal, late.signal]);
 }

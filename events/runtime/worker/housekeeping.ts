@@ -1,10 +1,8 @@
 import type { Controller, Round } from "../../controller.ts";
+import { dayMs, hourMs } from "../../duration.ts";
 import type { Entry } from "../../journal.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
 import type { RuntimeContext } from "../context.ts";
-
-const hourMs = 3_600_000;
-const dayMs = 24 * hourMs;
 
 /** How long finished runs and dead letters are kept. */
 export interface Retention {

@@ -1,5 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
+import { minuteMs } from "#events";
 
 /** A period in which a machine must keep its power. */
 export interface Flash {
@@ -25,7 +26,6 @@ export interface FlashRecord {
   readonly boot?: (Flash & { readonly step?: string; readonly bootId?: string }) | undefined;
 }
 
-const minuteMs = 60_000;
 /** Ironic allows an update this long. */
 export const longestFlashMs = 120 * minuteMs;
 /** How long a boot is protected while the BMC shows neither a flash nor POST. Firmware can flash without telling the BMC. */

@@ -1,7 +1,6 @@
 import type { MachineHistory, Series, SiteHistory } from "#adapters/operator/port.ts";
-import { type Controller, createRecords, encodeToken, forEachConcurrently, isSameJson, type RuntimeContext } from "#events";
+import { type Controller, createRecords, dayMs, encodeToken, forEachConcurrently, isSameJson, type RuntimeContext } from "#events";
 import type { Ports } from "../../define.ts";
-import { dayMs } from "../../fleet/records.ts";
 import { drawOf, viewCapacity } from "../capacity.ts";
 
 /** How often a sample is taken. */

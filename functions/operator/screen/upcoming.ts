@@ -1,7 +1,7 @@
 import type { Board, CapacityRow, CapacityView, PendingWork, Upcoming } from "#adapters/operator/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { Hold } from "#events";
-import { dayMs } from "../../fleet/records.ts";
+import { dayMs } from "#events";
 
 const maxRows = 40;
 

@@ -1,7 +1,8 @@
 // The records of the outage log. Times are milliseconds since the epoch.
-import type { CrashEvidence, NodeVersions, OutageCause, OutageEnder } from "#adapters/operator/port.ts";
 
-export const dayMs = 86_400_000;
+import type { CrashEvidence, NodeVersions, OutageCause, OutageEnder } from "#adapters/operator/port.ts";
+import { dayMs } from "#events";
+
 /** How long an outage is kept after its end. */
 export const retentionMs = 90 * dayMs;
 

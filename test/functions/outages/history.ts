@@ -1,6 +1,7 @@
 import type { EventStore } from "#events";
+import { dayMs } from "#events";
 import { coverageKey, coverageRecords, machineLogKey, machineLogs, outageKey, outageRecords } from "#functions/outages/records.ts";
-import { dayMs, type MachineLog, type OutageRecord } from "#functions/outages/rules/outage.ts";
+import type { MachineLog, OutageRecord } from "#functions/outages/rules/outage.ts";
 
 export const versions = { os: "Talos (v1.13.0)", kubelet: "v1.36.0" };
 

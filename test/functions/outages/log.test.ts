@@ -1,7 +1,7 @@
 import { text } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
-import { runController } from "#events";
+import { dayMs, runController } from "#events";
 import { readFacts } from "#functions/fleet/read-facts.ts";
 import { outagesController } from "#functions/outages/controller.ts";
 import { createRecorder } from "#functions/outages/recorder.ts";
@@ -16,7 +16,6 @@ import {
   readPatterns,
 } from "#functions/outages/records.ts";
 import { readReport } from "#functions/outages/report.ts";
-import { dayMs } from "#functions/outages/rules/outage.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { createTerminal } from "#test/simulate/terminal.ts";
 import { minutes, startSite } from "../repair/site.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { dayMs } from "#events";
 import { problemsOfPatterns } from "#functions/outages/problems.ts";
 import { newVersionsAt, withNode } from "#functions/outages/rules/machine-log.ts";
-import { dayMs } from "#functions/outages/rules/outage.ts";
 import { countedOutages, findPatterns } from "#functions/outages/rules/patterns.ts";
 import { measureWithout, mergeSpans, unobservedIn, withWatched } from "#functions/outages/rules/spans.ts";
 import { logOf, outageOf, versions } from "./history.ts";

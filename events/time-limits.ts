@@ -1,0 +1,107 @@
+// Time limits. `withDeadline` limits a call, `withTimeout` makes a signal for several calls, and `raceAbort` and `withinOr` stop waiting
+// for work that cannot be cancelled.
+import type { Clock } from "./clock.ts";
+import { humanDuration } from "./duration.ts";
+
+const timedOut = (ms: number): DOMException => new DOMException(`no answer in ${humanDuration(ms)}`, "TimeoutError");
+
+export interface DeadlineOptions {
+  /** Ends the call early, with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** Creates the error for a call that takes too long. Default: a `TimeoutError`. */
+  readonly late?: () => Error;
+}
+
+/** Runs `work` with a signal that aborts after `ms`. Rejects at that time even if `work` ignores the signal. */
+export async function withDeadline<Result>(
+  clock: Pick<Clock, "sleep">,
+  ms: number,
+  work: (signal: AbortSignal) => Promise<Result>,
+  { late = () => timedOut(ms), signal }: DeadlineOptions = {},
+): Promise<Result> {
+  const deadline = new AbortController();
+  const done = new AbortController();
+  clock.sleep(ms, done.signal).then(
+    () => deadline.abort(late()),
+    () => undefined,
+  );
+  const limited = signal ? AbortSignal.any([signal, deadline.signal]) : deadline.signal;
+  try {
+    return await raceAbort(work(limited), limited);
+  } finally {
+    done.abort("done");
+  }
+}
+
+/** Stops waiting for `work` when the signal aborts. For work that takes no signal, or that others wait for too. */
+export async function raceAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  // Nobody may wait for `work` any more when it fails, and an unhandled rejection would end the process.
+  work.catch(() => undefined);
+  signal.throwIfAborted();
+  let abort: () => void = () => undefined;
+  const aborted = new Promise<never>((_, reject) => {
+    abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort, { once: true });
+  });
+  try {
+    return await Promise.race([work, aborted]);
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
+}
+
+/** The result of `work`, or `fallback` if it takes longer than `ms`. The work is not cancelled. */
+export async function withinOr<Result>(clock: Clock, ms: number, work: Promise<Result>, fallback: Result): Promise<Result> {
+  const done = new AbortController();
+  try {
+    return await Promise.race([work, clock.sleep(ms, done.signal).then(() => fallback)]);
+  } finally {
+    done.abort("done");
+  }
+}
+
+interface Timeout {
+  readonly parent: AbortSignal | undefined;
+  readonly createdAt: number;
+  readonly signal: AbortSignal;
+}
+
+/** The share of a timeout by which it may come early. */
+const tolerance = 0.01;
+/** The last timeout of each length. */
+const recent = new Map<number, Timeout>();
+const maxLengths = 16;
+
+/**
+ * A signal that aborts with `parent`, or after `ms` of real time. Requests that start together share one, because a signal and its timer
+ * cost more than a request to one machine of a fleet.
+ */
+function sharedTimeout(parent: AbortSignal | undefined, ms: number): AbortSignal {
+  const now = performance.now();
+  const last = recent.get(ms);
+  if (last && last.parent === parent && now - last.createdAt < ms * tolerance) return last.signal;
+  const signal = AbortSignal.any([...(parent ? [parent] : []), AbortSignal.timeout(ms)]);
+  if (recent.size >= maxLengths) recent.clear();
+  recent.set(ms, { parent, createdAt: now, signal });
+  return signal;
+}
+
+/** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
+export const sleepOnClock = Symbol("sleepOnClock");
+/** A signal that `withinTime` has given to some work can wait on the run's clock, at most until that work has ended. */
+export type StepSignal = AbortSignal & { [sleepOnClock]?: (ms: number) => Promise<void> };
+
+/**
+ * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
+ * or an observation, that time passes on the run's clock.
+ */
+export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortSignal {
+  const sleep = (signal as StepSignal | undefined)?.[sleepOnClock];
+  if (!signal || !sleep) return sharedTimeout(signal, ms);
+  const late = new AbortController();
+  sleep(ms).then(
+    () => late.abort(timedOut(ms)),
+    () => undefined,
+  );
+  return AbortSignal.any([signal, late.signal]);
+}
