@@ -1,7 +1,7 @@
-import { type Way, wayText } from "#adapters/operator/machines.ts";
-import type { DrillRow, MachineRow, Objection, Readiness } from "#adapters/operator/port.ts";
-import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
-import { humanDuration } from "#plain";
+import { wayText } from "#adapters/operator/machines.ts";
+import type { DrillRow, MachineRow, MachineStatus, Objection, Readiness, Way } from "#adapters/operator/port.ts";
+import { wordFor } from "#adapters/operator/status.ts";
+import { abridged, humanDuration } from "#plain";
 import { hardwareLines, healthText } from "./hardware.ts";
 import { type Line, layOut, table } from "./layout.ts";
 import { queuedLines } from "./rollout.ts";
@@ -131,8 +131,8 @@ const shownElsewhere = ["trust", "freeze"];
 const maxNames = 6;
 
 function some(names: readonly string[]): string {
-  const more = names.length - maxNames;
-  return more > 1 ? `${names.slice(0, maxNames).join(", ")} and ${more} more` : names.join(", ");
+  // A single further name is shorter than its count.
+  return abridged(names, names.length === maxNames + 1 ? names.length : maxNames);
 }
 
 /** The power states in the devices' own words, and why a device gave none. The wide table has them in a column. */

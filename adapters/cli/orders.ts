@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
 import type { BuiltinType } from "#events";
-import { forEachConcurrently, fullVersion, listed, present, waitsFor } from "#plain";
+import { counted, forEachConcurrently, fullVersion, listed, present, waitsFor } from "#plain";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
@@ -170,7 +170,7 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
 
 /** Asks the person at the terminal whether to go on with these machines, and throws unless they agree. */
 export async function confirm({ terminal }: Shell, what: string, machines: readonly string[]): Promise<void> {
-  const about = `${what}: ${machines.length} ${machines.length === 1 ? "machine" : "machines"} (${listed(machines)})`;
+  const about = `${what}: ${counted(machines.length, "machine")} (${listed(machines)})`;
   if (!terminal) throw new Failure("usage", `${about} must be confirmed`, { hint: "Check the list, then add --yes" });
   if (/^y(es)?$/i.test((await terminal.ask(`${about}. Continue? [y/N] `)).trim())) return;
   throw new Failure("failed", "Nothing was done");

@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { type Clock, explain, humanDuration, type Stop } from "#events";
 import { ProblemError } from "../http/problem.ts";
-import { withDeadline } from "../http/time.ts";
+import { withHttpTimeout } from "../http/time.ts";
 import type { Board, ScreenApi } from "../operator/port.ts";
 import { createChanges } from "./changes.ts";
 import type { Message } from "./message.ts";
@@ -79,7 +79,7 @@ function createReader(screen: Pick<ScreenApi, "board" | "now">, clock: Clock): (
     });
     try {
       // A late board is kept too, or a store that is always slow would never show one.
-      return keep(await withDeadline(clock, timeoutMs, reading, keep));
+      return keep(await withHttpTimeout(clock, timeoutMs, reading, keep));
     } catch (error) {
       return {
         now: screen.now(),

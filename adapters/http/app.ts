@@ -14,7 +14,7 @@ import { readQuery } from "./query.ts";
 import type { PageRoute, RouteRequest, RouteSpec } from "./route.ts";
 import { routes } from "./routes/mod.ts";
 import { createStreams } from "./stream.ts";
-import { withDeadline } from "./time.ts";
+import { withHttpTimeout } from "./time.ts";
 
 /** Options of the API. */
 export interface AppOptions extends AccessOptions {
@@ -110,7 +110,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         });
       };
       try {
-        const reply = await withDeadline(clock, limits.ms, handled(), (late) => void late.body?.cancel());
+        const reply = await withHttpTimeout(clock, limits.ms, handled(), (late) => void late.body?.cancel());
         audit(reply.status);
         if (!spec.stream || who.session === undefined) return reply;
         const isValid = async () => (await access.sessions.find(cookie.secret ?? "")) !== undefined;

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { cut } from "#events";
+import { cut, plural } from "#events";
 
 type Issue = z.core.$ZodIssue;
 
@@ -19,7 +19,7 @@ export function issueText(issue: Issue, body: unknown): string {
   const found = valueAt(body, issue.path);
   if (issue.code === "unrecognized_keys") {
     const names = issue.keys.map((key) => [...issue.path.map(String), key].join("."));
-    return `${names.join(", ")} ${names.length === 1 ? "is" : "are"} not known`;
+    return `${names.join(", ")} ${plural(names.length, "is", "are")} not known`;
   }
   const wanted = wantedBy(issue);
   const given = typeof found === "string" ? `, not "${cut(found, 40)}"` : "";

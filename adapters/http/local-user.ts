@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
+import { oneAtATime } from "#events";
 
 /**
  * The TCP sockets of this host, IPv4 and IPv6. The paths below `self` are readable even for a service that can see nothing else of /proc.
@@ -21,18 +22,16 @@ type Owners = ReadonlyMap<string, readonly number[]>;
 export function createUserLookup(
   own = process.getuid?.(),
 ): (socket: Pick<Socket, "localPort" | "remotePort">) => Promise<number | undefined> {
-  let reading: Promise<unknown> = Promise.resolve();
+  const inTurn = oneAtATime();
   let next: Promise<Owners> | undefined;
   /**
    * Returns users that were read after the call, so that new connections are included. The kernel goes through all sockets for each read,
    * so callers that wait at the same time share one.
    */
   const owners = (): Promise<Owners> => {
-    next ??= reading.then(() => {
+    next ??= inTurn(() => {
       next = undefined;
-      const read = readOwners();
-      reading = read;
-      return read;
+      return readOwners();
     });
     return next;
   };

@@ -1,6 +1,16 @@
 import { type Context, Hono } from "hono";
 import { z } from "zod";
-import { type Clock, type Duration, type Entry, explain, LightsoutError, type RuntimeLog, sleepRequested, wakeRequested } from "#events";
+import {
+  type Clock,
+  type Duration,
+  type Entry,
+  explain,
+  hourMs,
+  LightsoutError,
+  type RuntimeLog,
+  sleepRequested,
+  wakeRequested,
+} from "#events";
 import type { OperatorApi } from "../operator/port.ts";
 import { submitEvent } from "../operator/submit.ts";
 import { createAuthenticator, requireRole } from "./auth.ts";
@@ -21,7 +31,7 @@ interface Options {
 const who = { name: "nightwatch", role: "operator" } as const;
 const source = "lightsout/nightwatch";
 /** A call is answered after this time, even if its run has not ended. */
-const timeoutMs = 3_600_000;
+const timeoutMs = hourMs;
 const everyMs = 500;
 /** Runs of these functions end soon or give way, so a call waits for them. */
 const brief = ["wake", "sleep", "csr-approver", "drift-repair"];

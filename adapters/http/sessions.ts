@@ -1,9 +1,19 @@
 import { randomBytes } from "node:crypto";
-import { type Clock, canonical, createRecords, type EventStore, forEachConcurrently, LightsoutError } from "#events";
+import {
+  type Clock,
+  canonical,
+  createRecords,
+  dayMs,
+  type EventStore,
+  forEachConcurrently,
+  hourMs,
+  LightsoutError,
+  minuteMs,
+} from "#events";
 import type { Role } from "../operator/port.ts";
 import { type Caller, local, type Token } from "./auth.ts";
 import { createIdentityLookup, type Identity, type People, type RoleMapping, withMappedGroups } from "./sign-on/identity.ts";
-import { withDeadline } from "./time.ts";
+import { withHttpTimeout } from "./time.ts";
 import { tokenDigest } from "./token.ts";
 
 /** Whom a link or a session is for: a token, somebody in `people`, or the user of this host while there are no tokens. */
@@ -70,7 +80,7 @@ type StoredSession = Pick<SessionRow, "is" | "name" | "since" | "expires" | "cli
 };
 
 /** How long each is valid. A removal at the provider goes unnoticed until the sign-on ends. */
-export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000, signOn: 12 * 3_600_000 } as const;
+export const lifetimeMs = { link: 10 * minuteMs, session: 90 * dayMs, signOn: 12 * hourMs } as const;
 /** If a holder has more sessions or links than this, the oldest are revoked, so that nobody can fill the store. */
 const maxPerHolder = 100;
 const timeoutMs = 5000;
@@ -120,7 +130,7 @@ export function createSessions({ clock, people, signOn, store: { kv, signer }, t
 
   async function read(is: StoredSession["is"], secret: string) {
     const digest = tokenDigest(secret);
-    const found = await withDeadline(clock, timeoutMs, records.get(idOf(digest)), () => undefined).catch((cause: unknown) => {
+    const found = await withHttpTimeout(clock, timeoutMs, records.get(idOf(digest))).catch((cause: unknown) => {
       const hint = "Existing sessions stay valid. Try again when the store is available";
       throw new LightsoutError("LO_STORE_AWAY", "The login cannot be checked, because the store is not responding", { hint, cause });
     });

@@ -1,12 +1,12 @@
 import { z } from "zod";
 import type { Accepted, Incoming } from "#events";
+import { accepted as acceptedSchema } from "../operator/schema/fleet.ts";
+import { plannedRun } from "../operator/schema/plan.ts";
 import { commandRole, planSubmission, submitEvent } from "../operator/submit.ts";
 import { requireRole } from "./auth.ts";
 import { headerId, idempotency, type Message } from "./cloudevent.ts";
 import type { ErrorGroup } from "./openapi/errors.ts";
 import { json, type RouteRequest, type RouteSpec } from "./route.ts";
-import { accepted as acceptedSchema } from "./schema/fleet.ts";
-import { plannedRun } from "./schema/machine.ts";
 
 /** The part of a request that says who sends an event. */
 type Sender = Pick<RouteRequest, "operator" | "who" | "headers">;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Clock } from "#events";
-import { type Duration, humanDuration, isDuration } from "#events";
+import { type Duration, humanDuration, isDuration, withDeadline } from "#events";
 import { ProblemError } from "./problem.ts";
 
 const message = 'must be a duration such as "90s", "5m" or "2h"';
@@ -21,22 +21,20 @@ export const timestampOf = (time: number): string => new Date(time).toISOString(
  *
  * @param discard gets a result that arrives too late
  */
-export async function withDeadline<Result>(
+export async function withHttpTimeout<Result>(
   clock: Clock,
   ms: number,
   work: Promise<Result>,
-  discard: (late: Result) => void,
+  discard: (late: Result) => void = () => undefined,
 ): Promise<Result> {
-  const over = new AbortController();
-  const alarm = clock.sleep(ms, over.signal).then(() => {
-    work.then(discard, () => undefined);
-    throw new ProblemError(503, "LO_HTTP_TIMEOUT", `Timed out after ${humanDuration(ms)}; the request may still take effect`, {
+  const late = () =>
+    new ProblemError(503, "LO_HTTP_TIMEOUT", `Timed out after ${humanDuration(ms)}; the request may still take effect`, {
       hint: "Check GET /v1/runs before you send it again, or send it again with the same id",
     });
-  });
   try {
-    return await Promise.race([work, alarm]);
-  } finally {
-    over.abort("done");
+    return await withDeadline(clock, ms, () => work, { late });
+  } catch (error) {
+    work.then(discard, () => undefined);
+    throw error;
   }
 }

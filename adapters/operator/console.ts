@@ -1,5 +1,5 @@
 import type { ConsoleListener, LogEntry } from "../power/port.ts";
-import type { Crash } from "./crashes.ts";
+import type { Crash } from "./schema/crashes.ts";
 
 /** What a person can see of a machine through its BMC. Each call throws LO_UNKNOWN_MACHINE, and LO_UNSUPPORTED if the BMC cannot do it. */
 export interface ConsoleApi {

@@ -1,10 +1,10 @@
 import type { AttentionEntry, ControllerHealth, RunSummary } from "#events";
-import type { Saving, UpsRow } from "./capacity.ts";
 import type { Diagnosis } from "./diagnosis.ts";
-import type { GpuRow } from "./gpus.ts";
 import type { HardwareRow } from "./hardware.ts";
 import type { OutageHistogram } from "./outages.ts";
-import type { Readiness } from "./readiness.ts";
+import type { Saving, UpsRow } from "./schema/capacity.ts";
+import type { GpuRow } from "./schema/gpus.ts";
+import type { Readiness } from "./schema/readiness.ts";
 
 // What is unknown is absent, never 0.
 
@@ -62,17 +62,3 @@ export interface Figures {
   /** Absent while the store does not work. */
   readonly fleet?: FleetFigures | undefined;
 }
-
-/** The numbers of a `Summary`. */
-export const summaryNumbers = ["ready", "lost", "asleep", "off", "attention", "asking", "runs", "watts", "savedKWh", "savedMoney"] as const;
-
-/** The site in one flat object, for a small widget. */
-export type Summary = { readonly [Key in (typeof summaryNumbers)[number]]?: number | undefined } & {
-  readonly site: string;
-  /** One sentence: what matters most now. */
-  readonly status: string;
-  /** Whether `status` is "All well". */
-  readonly ok: boolean;
-  readonly machines: number;
-  readonly frozen?: boolean | undefined;
-};

@@ -1,30 +1,38 @@
-import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Titled, Verdict } from "#events";
-import type { AuditFilter, AuditPage, Note } from "./audit.ts";
+import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, Titled } from "#events";
+import type { AuditFilter, Note } from "./audit.ts";
 import type { BaselineView } from "./baseline.ts";
-import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { ConsoleApi } from "./console.ts";
 import type { EventFeed } from "./feed.ts";
-import type { Figures, Summary } from "./figures.ts";
-import type { FunctionView } from "./functions.ts";
-import type { GpuFilter, GpuList } from "./gpus.ts";
-import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
+import type { Figures } from "./figures.ts";
+import type { GpuFilter, VendorReport } from "./gpus.ts";
+import type { MachineFilter } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
-import type { OutageReport, ReportQuery } from "./outages.ts";
-import type { SiteStatus } from "./readiness.ts";
-import type { Reloaded } from "./reload.ts";
-import type { Queued, RolloutTable } from "./rollout.ts";
-import type { RunStory } from "./story.ts";
+import type { ReportQuery } from "./outages.ts";
+import type { AuditPage } from "./schema/audit.ts";
+import type { CapacityView, WhyPod } from "./schema/capacity.ts";
+import type { MachineProblems, NotChecked } from "./schema/config.ts";
+import type { DeadLetters, Health, Hold, Outage, Question, Scorecard, Snapshot } from "./schema/fleet.ts";
+import type { FunctionView } from "./schema/functions.ts";
+import type { GpuList } from "./schema/gpus.ts";
+import type { InventoryEntry, MachineList } from "./schema/machine.ts";
+import type { TestMessage } from "./schema/notify.ts";
+import type { PlannedRun } from "./schema/plan.ts";
+import type { SiteStatus } from "./schema/readiness.ts";
+import type { Reloaded } from "./schema/reload.ts";
+import type { OutageReport } from "./schema/report.ts";
+import type { Queued, RolloutTable } from "./schema/rollout.ts";
+import type { RunStory } from "./schema/run.ts";
+import type { Summary } from "./schema/summary.ts";
+import type { TokenRow } from "./schema/tokens.ts";
+import type { Why } from "./schema/why.ts";
 import type { TranscriptApi } from "./transcripts.ts";
 
 export type * from "./audit.ts";
 export * from "./baseline.ts";
-export type * from "./capacity.ts";
 export type * from "./console.ts";
-export type * from "./crashes.ts";
 export * from "./diagnosis.ts";
 export type * from "./feed.ts";
 export type * from "./figures.ts";
-export type * from "./functions.ts";
 export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
@@ -32,11 +40,29 @@ export type * from "./netboot.ts";
 export * from "./outages.ts";
 export * from "./readiness.ts";
 export * from "./redact.ts";
-export type * from "./reload.ts";
 export * from "./rollout.ts";
+// `export type` keeps the schemas, and with them zod, out of the command line and the dashboard's page.
+export type * from "./schema/audit.ts";
+export type * from "./schema/capacity.ts";
+export type * from "./schema/config.ts";
+export type * from "./schema/crashes.ts";
+export type * from "./schema/fleet.ts";
+export type * from "./schema/functions.ts";
+export type * from "./schema/gpus.ts";
+export type * from "./schema/machine.ts";
+export type * from "./schema/netboot.ts";
+export type * from "./schema/notify.ts";
+export type * from "./schema/plan.ts";
+export type * from "./schema/readiness.ts";
+export type * from "./schema/reload.ts";
+export type * from "./schema/report.ts";
+export type * from "./schema/rollout.ts";
+export type * from "./schema/run.ts";
+export type * from "./schema/summary.ts";
+export type * from "./schema/tokens.ts";
+export type * from "./schema/why.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";
-export type * from "./story.ts";
 export type * from "./transcripts.ts";
 
 /** An event whose sender and conditions were checked. Only `submitEvent` creates one, so no interface can skip those checks. */
@@ -152,61 +178,6 @@ export interface OperatorApi extends ConsoleApi {
 }
 
 /**
- * What a token may do: `viewer` reads; `operator` also starts runs, sets holds and approves; `admin` also changes trust and lists tokens.
- */
-export type Role = "viewer" | "operator" | "admin";
-
-/** A token's description, without the token itself or its digest. */
-export interface TokenRow {
-  readonly name: string;
-  readonly role: Role;
-  /** The token is a program's. */
-  readonly program?: true;
-  /** ISO 8601. */
-  readonly expires?: string;
-  /** `at` is ISO 8601. It can be some minutes late if the token was used at another worker. */
-  readonly lastUse?: { readonly at: string; readonly from: string };
-}
-
-/** What Lightsout would have done where it only observes, with totals. */
-export interface Scorecard {
-  readonly days: number;
-  readonly totals: {
-    readonly decided: number;
-    readonly cameBackAlone: number;
-    readonly switchedLater: number;
-    /** How many of `decided` would have been held back by a guard other than trust. */
-    readonly heldBack: number;
-    /** How many of `decided` have neither come back nor been switched yet. */
-    readonly open: number;
-  };
-  /** Oldest first. */
-  readonly rows: readonly ShadowRow[];
-  /** Absent if no machine would have slept. */
-  readonly sleep?: SleepShadow | undefined;
-}
-
-/** One decision that was not carried out. */
-export interface ShadowRow {
-  readonly run: string;
-  readonly function: string;
-  readonly machine: string;
-  /** ISO 8601. */
-  readonly at: string;
-  /** What the run would have done, in words. */
-  readonly would: string;
-  /** Every guard's verdict at that time. */
-  readonly verdicts: readonly Verdict[];
-  /** Guards other than trust that would have held the run back. */
-  readonly heldBackBy: readonly string[];
-  /** The run was not the recovery of an unresponsive machine, so `then` is never `came-back-alone`. */
-  readonly notRecovery?: true;
-  readonly then: "came-back-alone" | "switched-later" | "open";
-  /** The time between the decision and what `then` describes; absent while that is `open`. */
-  readonly afterMs?: number;
-}
-
-/**
  * What machines are declared to run. No response contains secrets. Throws LO_UNKNOWN_MACHINE, and LO_NOT_DECLARED for a machine without a
  * declared configuration.
  */
@@ -225,147 +196,10 @@ export interface DeclaredApi {
   diff(machine: string): Promise<readonly string[]>;
 }
 
-/** What a check has left out. */
-export interface NotChecked {
-  readonly what: string;
-  readonly why: string;
-  /** Empty unless it is about machines. */
-  readonly machines: readonly string[];
-}
-
-export interface MachineProblems {
-  readonly machine: string;
-  /** Errors first. */
-  readonly problems: readonly {
-    readonly code: string;
-    readonly level: "error" | "warning";
-    readonly path: string;
-    readonly message: string;
-    readonly fix: string;
-  }[];
-}
-
-export interface Snapshot {
-  readonly name: string;
-  readonly bytes: number;
-  readonly sha256: string;
-  /** ISO 8601. */
-  readonly at: string;
-  readonly where: string;
-}
-
-/** A person's instruction not to act on a machine, a pool, a rack or everything. */
-export interface Hold {
-  readonly scope: string;
-  readonly name: string;
-  readonly reason: string;
-  readonly by: string;
-  /** ISO 8601, as is `until`. Without `until`, the hold lasts until somebody releases it. */
-  readonly since: string;
-  readonly until?: string;
-  /** The program that has last extended it. */
-  readonly extendedBy?: string;
-}
-
 /** What holds a machine, in words. */
 export interface Held {
   /** What a release of the machine ends: its quarantine, its own hold, and a person's decision to stop its recovery. */
   readonly own: readonly string[];
   /** What stays after a release: holds on the machine's pool, its rack and everything, and the hold last seen on its Node. */
   readonly others: readonly string[];
-}
-
-export interface Question {
-  readonly run: string;
-  readonly function: string;
-  readonly machine?: string;
-  /** The control planes that one approval recovers while the Kubernetes API is down. */
-  readonly machines?: readonly string[];
-  readonly step: string;
-  /** The display title of `step`, if it has one. */
-  readonly title?: string;
-  readonly nonce: string;
-  readonly digest: string;
-  readonly ask: string;
-  readonly plan: unknown;
-  /** Who may answer, in words. */
-  readonly from: string;
-  /** Whose approval does not count: the person who requested the run, if the site requires somebody else to approve. */
-  readonly except?: string;
-  /** An approval lets disks be wiped. */
-  readonly wipes?: true;
-  readonly until: string;
-}
-
-export interface TestMessage {
-  readonly person: string;
-  readonly service: string;
-  /** Absent if the service has taken the message. */
-  readonly error?: string;
-}
-
-export interface PlannedRun {
-  readonly function: string;
-  readonly steps: readonly {
-    readonly step: string;
-    /** These three are those of `StepTitle`, if the step has a title. */
-    readonly title?: string;
-    readonly bookkeeping?: true;
-    readonly rawResult?: true;
-    readonly what: string;
-    /** What the step has read, which `what` has as JSON. */
-    readonly found?: unknown;
-    /** What the step has found or would do, in words. */
-    readonly says?: string;
-    /** The step was not executed: its result is made up. */
-    readonly assumed?: true;
-    readonly verdicts?: readonly Verdict[];
-  }[];
-  /** Present if the function switches the power of one machine. */
-  readonly ways?: readonly Way[];
-  /** Present if the function is a rollout. */
-  readonly rollout?: RolloutTable;
-  /** Where and why the run would stop; absent if it would complete. */
-  readonly stops?: string;
-  /** The part of `stops` that no guard has said. */
-  readonly fails?: string;
-  /** Why the run would have nothing to do. */
-  readonly needless?: string;
-}
-
-/** A page of dead letters, newest first. */
-export interface DeadLetters {
-  readonly dead: readonly DeadLetter[];
-  /** Whether there are older dead letters. */
-  readonly older: boolean;
-}
-
-export interface DeadLetter {
-  readonly seq: number;
-  readonly at: string;
-  readonly reason: string;
-  readonly function?: string;
-  readonly run?: string;
-  readonly event: unknown;
-}
-
-export interface Health {
-  readonly ok: boolean;
-  readonly store: StoreHealth;
-  readonly cluster: { readonly ok: boolean; readonly detail: string };
-  readonly runs: { readonly working: number; readonly parked: number };
-  readonly frozen: boolean;
-  /** How many things need a person. */
-  readonly attention: { readonly urgent: number; readonly normal: number; readonly news: number };
-  /** Whether the current `lightsout.yaml` is in force. False while the file cannot be read or applied; the log says why. */
-  readonly upToDate: boolean;
-}
-
-/** A report for the vendor of a GPU. */
-export interface VendorReport {
-  /** ISO 8601. */
-  readonly at: string;
-  /** The run that wrote it. Absent if it was made on request, and is not kept. */
-  readonly run?: string;
-  readonly text: string;
 }

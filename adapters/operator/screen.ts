@@ -1,9 +1,9 @@
 import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Trust, Verdict } from "#events";
-import type { CapacityView } from "./capacity.ts";
-import type { GpuRow } from "./gpus.ts";
-import type { MachineVersions } from "./machines.ts";
 import type { ReadinessState } from "./readiness.ts";
-import type { Queued, RolloutTable } from "./rollout.ts";
+import type { CapacityView } from "./schema/capacity.ts";
+import type { GpuRow } from "./schema/gpus.ts";
+import type { MachineVersions } from "./schema/machine.ts";
+import type { Queued, RolloutTable } from "./schema/rollout.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
 

@@ -1,6 +1,3 @@
-import type { Obligation } from "#events";
-import type { Diagnosis } from "./diagnosis.ts";
-
 /** All that can hold for a machine, the most important first. This order is the only ranking of states. */
 export const statusStates = [
   // A run waits for a person.
@@ -43,25 +40,11 @@ export type StatusState = (typeof statusStates)[number];
 /** `silent`: its kubelet does not report. `unreported`: the Node has no Ready condition yet. `unknown`: the cluster does not answer. */
 export const nodeStates = ["ready", "not-ready", "silent", "unreported", "absent", "unknown"] as const;
 
-/** The status of a machine, from the latest facts about it. Every interface shows this, in its own words. */
-export interface MachineStatus {
-  /** The first of `states`. */
-  readonly state: StatusState;
-  /** All that hold, in the order of `statusStates`. */
-  readonly states: readonly StatusState[];
-  readonly power: "on" | "off" | "unknown";
-  readonly node: (typeof nodeStates)[number];
-  /** What earlier runs left on it and no run will undo. */
-  readonly left: readonly Obligation["kind"][];
-  /** Why it does not serve. Absent if it serves, is meant to be off, or the cluster does not answer. */
-  readonly diagnosis?: Diagnosis;
-}
-
 /** The words of an interface. It need not have one for every state. */
 export type Words<Word> = { readonly [State in StatusState]?: Word };
 
 /** The word for the most important state that holds and has one. */
-export function wordFor<Word>({ states }: Pick<MachineStatus, "states">, words: Words<Word>): Word | undefined {
+export function wordFor<Word>({ states }: { readonly states: readonly StatusState[] }, words: Words<Word>): Word | undefined {
   for (const state of states) if (words[state] !== undefined) return words[state];
   return undefined;
 }

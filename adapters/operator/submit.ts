@@ -5,6 +5,7 @@ import {
   type Entry,
   type EventDefinition,
   explain,
+  hourMs,
   type Incoming,
   inventoryAccepted,
   isUnlisted,
@@ -29,7 +30,7 @@ import { checkProgramEvent } from "./programs.ts";
 const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 
 /** How long a person's statement that a machine is off may count. */
-export const maxAttestationMs = 24 * 3_600_000;
+export const maxAttestationMs = 24 * hourMs;
 
 /** Whether a role is `needed` or higher. */
 export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank[needed];

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { AttentionEntry } from "#events";
+import { abridged, counted } from "#plain";
 import type { Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { between, paint } from "../text.ts";
@@ -29,9 +30,7 @@ const maxNamed = 12;
 /** An entry as text: what the problem is and for how long, what was seen, and what to type. */
 export function attentionLines({ commands, hands, help, machines, severity, since, what, why }: AttentionEntry, now: string): Line[] {
   const margin = " ".repeat(8);
-  const more = machines.length - maxNamed;
-  const named = more > 0 ? `${machines.slice(0, maxNamed).join(", ")} and ${more} more` : machines.join(", ");
-  const beneath = [why, machines.length > 1 && named, hands && `Manual step: ${hands}`];
+  const beneath = [why, machines.length > 1 && abridged(machines, maxNamed), hands && `Manual step: ${hands}`];
   return [
     `${paint(colours[severity], severity)}${margin.slice(severity.length)}${what} (for ${between(since, now)})`,
     ...beneath.flatMap((text) => (text ? `${margin}${text}` : [])),
@@ -46,5 +45,5 @@ export function attentionHead(entries: readonly AttentionEntry[]): string[] {
   const waiting = entries.filter(({ severity }) => severity !== "news").length;
   if (waiting === 0) return [];
   const urgent = entries.some(({ severity }) => severity === "urgent");
-  return [paint(urgent ? "red" : "yellow", `${waiting} ${waiting === 1 ? "item needs" : "items need"} attention: lightsout attention`)];
+  return [paint(urgent ? "red" : "yellow", `${counted(waiting, "item needs", "items need")} attention: lightsout attention`)];
 }

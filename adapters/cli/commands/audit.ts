@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
-import { type AuditEntry, type AuditPage, auditKinds } from "#adapters/operator/audit.ts";
+import { auditKinds } from "#adapters/operator/audit.ts";
+import type { AuditEntry, AuditPage } from "#adapters/operator/port.ts";
 import { harmlessJson, milliseconds, readDuration } from "#plain";
 import { Failure } from "../failure.ts";
 import { type Line, table } from "../layout.ts";

@@ -1,4 +1,4 @@
-import type { Crash, CrashSource, CrashSummary, CrashText } from "#adapters/operator/crashes.ts";
+import type { Crash, CrashSource, CrashSummary, CrashText } from "#adapters/operator/port.ts";
 import { humanDuration } from "#plain";
 import { segment } from "../client.ts";
 import type { Shell } from "../shell.ts";

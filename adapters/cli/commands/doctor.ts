@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { counted } from "#plain";
 import { withHashes } from "../layout.ts";
 import { recordBmc } from "../record.ts";
 import type { GroupOptions } from "../scope.ts";
@@ -56,6 +57,6 @@ export function groups(checks: readonly Check[]): string[] {
 export function summary(checks: readonly Check[]): string {
   const count = (result: Check["result"]) => checks.filter((check) => check.result === result).length;
   const [warnings, failures] = [count("warning"), count("failure")];
-  const parts = [`${count("ok")} ok`, `${warnings} warning${warnings === 1 ? "" : "s"}`, `${failures} failure${failures === 1 ? "" : "s"}`];
+  const parts = [`${count("ok")} ok`, counted(warnings, "warning"), counted(failures, "failure")];
   return paint(failures > 0 ? "red" : warnings > 0 ? "yellow" : "green", parts.join(", "));
 }

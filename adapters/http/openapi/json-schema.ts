@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { components } from "../schema/component.ts";
+import { components } from "../../operator/schema/component.ts";
 
 type JsonSchema = Readonly<Record<string, unknown>>;
 

@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { acceptanceWithdrawn, approvalDecided, findProblemHelp, problemAccepted } from "#events";
+import { accepted as acceptedSchema, attentionEntry, question } from "../../operator/schema/fleet.ts";
+import { timestamp } from "../../operator/schema/run.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, attentionEntry, question } from "../schema/fleet.ts";
-import { timestamp } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const problemHelp = z.strictObject({

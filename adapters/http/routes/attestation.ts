@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { attestationEnded, milliseconds, offAttested } from "#events";
+import { accepted as acceptedSchema } from "../../operator/schema/fleet.ts";
+import { timestamp } from "../../operator/schema/run.ts";
 import { maxAttestationMs } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { type Route, route } from "../route.ts";
-import { accepted as acceptedSchema } from "../schema/fleet.ts";
-import { timestamp } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 import { duration, timestampOf } from "../time.ts";
 

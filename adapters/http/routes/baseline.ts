@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type BaselineView, baselineKinds, baselineStates } from "../../operator/baseline.ts";
+import { component, rows } from "../../operator/schema/component.ts";
 import { json, type Route, route } from "../route.ts";
-import { component, rows } from "../schema/component.ts";
 
 const baseline = component<BaselineView>()(
   "Baseline",

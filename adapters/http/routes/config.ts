@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { configRolloutRequested, inventoryAccepted } from "#events";
+import { machineProblems, skippedCheck } from "../../operator/schema/config.ts";
+import { accepted as acceptedSchema } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, machineProblems } from "../schema/fleet.ts";
 import { accepted, plannable, sendsEvent, submit, submitOrPlan } from "../submit.ts";
 
 const machine = z.string();
@@ -23,10 +24,7 @@ export const configRoutes: readonly Route[] = [
       200: z.strictObject({
         refused: z.string().optional().describe("Why the newest lightsout.yaml is not in use."),
         machines: z.array(machineProblems),
-        notChecked: z
-          .array(z.strictObject({ what: z.string(), why: z.string(), machines: z.array(machine).readonly() }))
-          .optional()
-          .describe("The skipped machines, by reason."),
+        notChecked: z.array(skippedCheck).optional().describe("The skipped machines, by reason."),
       }),
     },
     errors: ["machine", "declared"],

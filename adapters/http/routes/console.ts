@@ -1,7 +1,7 @@
 import { z } from "zod";
+import { crash } from "../../operator/schema/crashes.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
-import { crash } from "../schema/crashes.ts";
 
 const logEntry = z.strictObject({
   at: z.string().exactOptional().describe("BMC time; absent if the BMC's clock was not set"),

@@ -1,8 +1,8 @@
 import { z } from "zod";
+import { accepted as acceptedSchema, deadLetters } from "../../operator/schema/fleet.ts";
 import { eventBodies, readMessage } from "../cloudevent.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, deadLetter } from "../schema/fleet.ts";
 import { accepted, plannable, sendsEvent, submit, submitOrPlan } from "../submit.ts";
 
 /** Accepts events. */
@@ -38,7 +38,7 @@ export const deadRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "dead letters, newest first",
     query: page,
-    responses: { 200: z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") }) },
+    responses: { 200: deadLetters },
     handle: async ({ operator, query }) => json(await operator.dead(query)),
   }),
   route({

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { LightsoutError, unknownEvent } from "#events";
 import type { EventFeed, FeedFilter, OperatorApi, PublicEvent } from "../../operator/port.ts";
+import { component } from "../../operator/schema/component.ts";
+import { eventFields } from "../../operator/schema/journal.ts";
+import { timestamp } from "../../operator/schema/run.ts";
 import { json, type Route, route } from "../route.ts";
-import { component } from "../schema/component.ts";
-import { eventFields } from "../schema/journal.ts";
-import { timestamp } from "../schema/run.ts";
 import { lastEventId, resumeHeaders } from "../stream.ts";
 
 const publicEvent = component<PublicEvent>()(

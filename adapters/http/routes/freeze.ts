@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { type Clock, freezeReleased, freezeRequested } from "#events";
 import type { OperatorApi } from "../../operator/port.ts";
+import { accepted as acceptedSchema, freeze as freezeSchema } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, freeze as freezeSchema } from "../schema/fleet.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
-import { withDeadline } from "../time.ts";
+import { withHttpTimeout } from "../time.ts";
 
 const freeze = z.strictObject({ reason: z.string().min(1) });
 const release = z.strictObject({ reason: z.string().optional() });
@@ -18,7 +18,7 @@ const timeoutMs = 2000;
 
 /** The freeze that was in force before a change. Left out if it cannot be read within 2 s, because reading it must not hold up a freeze. */
 const frozenBefore = (operator: OperatorApi, clock: Clock) =>
-  withDeadline(clock, timeoutMs, operator.frozen(), () => undefined).then(
+  withHttpTimeout(clock, timeoutMs, operator.frozen()).then(
     (found) => ({ before: found ?? null }),
     () => ({}),
   );

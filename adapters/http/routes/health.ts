@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { Health, OperatorApi } from "../../operator/port.ts";
+import { briefHealth, health, unknownHealth } from "../../operator/schema/fleet.ts";
 import { nobody } from "../auth.ts";
 import { json, type Route, route } from "../route.ts";
-import { briefHealth, health, unknownHealth } from "../schema/fleet.ts";
 
 const ready = z.strictObject({ ready: z.boolean() });
 

@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { holdReleased, holdRequested, milliseconds } from "#events";
 import type { Held, OperatorApi } from "../../operator/port.ts";
+import { accepted as acceptedSchema, hold as holdSchema } from "../../operator/schema/fleet.ts";
+import { timestamp } from "../../operator/schema/run.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, hold as holdSchema } from "../schema/fleet.ts";
-import { timestamp } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 import { duration, timestampOf } from "../time.ts";
 

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { checkRequested, powerCycle, powerOffRequested, powerOnRequested, repairLevels, repairRequested } from "#events";
+import { vendorReport } from "../../operator/schema/gpus.ts";
+import { inventoryEntry, machineList } from "../../operator/schema/machine.ts";
+import { why } from "../../operator/schema/why.ts";
 import { json, jsonList, type Route, route } from "../route.ts";
-import { inventoryEntry, machineRow, why } from "../schema/machine.ts";
-import { timestamp } from "../schema/run.ts";
 import { plannable, sendsEvent, submitOrPlan } from "../submit.ts";
 
 const power = z
@@ -71,12 +72,7 @@ export const machineRoutes: readonly Route[] = [
     summary: "the machines as last seen: power, node, identity, drill, trust, holds, and the reasons not to act on them",
     query: filter,
     responses: {
-      200: z.strictObject({
-        machines: z.array(machineRow),
-        more: z.boolean().describe("whether there is another page"),
-        now: timestamp.describe("when this was read, in server time"),
-        readAt: timestamp.exactOptional().describe("every BMC has been polled since this time; absent until all have been polled once"),
-      }),
+      200: machineList,
     },
     errors: ["machine"],
     async handle({ operator, query: { name, ...wanted } }) {
@@ -114,7 +110,7 @@ export const machineRoutes: readonly Route[] = [
     summary: "the machine's reports for the GPU vendor, newest first; generates a report if none is stored",
     query: z.strictObject({ now: z.boolean().default(false).describe("generates a new report") }),
     responses: {
-      200: z.strictObject({ reports: z.array(z.strictObject({ at: timestamp, run: z.string().exactOptional(), text: z.string() })) }),
+      200: z.strictObject({ reports: z.array(vendorReport) }),
     },
     errors: ["machine"],
     handle: async ({ operator, param, query }) => json({ reports: await operator.vendorReports(param("name"), query.now) }),

@@ -1,31 +1,14 @@
 import { z } from "zod";
 import { UnsupportedError } from "#events";
-import { type AuditEntry, auditKinds } from "../../operator/audit.ts";
-import { summaryNumbers } from "../../operator/figures.ts";
+import { auditKinds } from "../../operator/audit.ts";
+import { auditPage } from "../../operator/schema/audit.ts";
+import { siteStatus } from "../../operator/schema/readiness.ts";
+import { siteSummary } from "../../operator/schema/summary.ts";
 import { json, jsonList, type Route, route } from "../route.ts";
-import { component } from "../schema/component.ts";
-import { siteStatus } from "../schema/readiness.ts";
-import { timestamp } from "../schema/run.ts";
 
 const media = "text/plain; version=0.0.4; charset=utf-8";
 const name = z.string().min(1).optional();
 const time = z.iso.datetime({ offset: true }).optional();
-
-const auditEntry = component<AuditEntry>()(
-  "AuditEntry",
-  z
-    .strictObject({
-      seq: z.int(),
-      at: timestamp,
-      kind: z.enum(auditKinds),
-      who: z.string(),
-      door: z.string().optional(),
-      what: z.string(),
-      machine: z.string().optional(),
-      data: z.record(z.string(), z.unknown()),
-    })
-    .describe("who did what, and through which interface"),
-);
 
 /** Metrics, the summary, the status and the audit log. None of them asks a BMC. */
 export const monitoringRoutes: readonly Route[] = [
@@ -51,10 +34,7 @@ export const monitoringRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "a site summary as one flat object, for widgets; unknown values are omitted",
     responses: {
-      200: z.strictObject({
-        ...{ site: z.string(), status: z.string(), ok: z.boolean(), machines: z.int(), frozen: z.boolean().optional() },
-        ...Object.fromEntries(summaryNumbers.map((key) => [key, z.number().optional()])),
-      }),
+      200: siteSummary,
     },
     handle: async ({ operator }) => json(await operator.summary()),
   }),
@@ -85,7 +65,7 @@ export const monitoringRoutes: readonly Route[] = [
       before: z.int().min(1).optional().describe("only entries with a lower `seq`"),
       after: z.int().min(0).optional().describe("only entries with a higher `seq`"),
     }),
-    responses: { 200: z.strictObject({ entries: z.array(auditEntry), next: z.int().optional().describe("`before` of the next page") }) },
+    responses: { 200: auditPage },
     async handle({ operator, query }) {
       const { entries, next } = await operator.audit(query);
       return jsonList("entries", entries, { next });

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { armRow, unknownMachine } from "../../operator/schema/netboot.ts";
 import { json, type Route, route } from "../route.ts";
-import { armRow, unknownMachine } from "../schema/fleet.ts";
 
 /** What machines may load from the network. Only runs create arms; a person can revoke one. */
 export const netbootRoutes: readonly Route[] = [

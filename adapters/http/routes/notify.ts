@@ -1,11 +1,6 @@
 import { z } from "zod";
+import { testMessage } from "../../operator/schema/notify.ts";
 import { json, type Route, route } from "../route.ts";
-
-const result = z.strictObject({
-  person: z.string(),
-  service: z.string(),
-  error: z.string().optional().describe("absent if the service accepted the message"),
-});
 
 /** Tests whether messages reach people. */
 export const notifyRoutes: readonly Route[] = [
@@ -20,7 +15,7 @@ export const notifyRoutes: readonly Route[] = [
       person: z.string().min(1).optional().describe("only to this person"),
       urgent: z.boolean().default(false).describe("sends the test as an urgent message, with sound"),
     }),
-    responses: { 200: z.strictObject({ sent: z.array(result) }) },
+    responses: { 200: z.strictObject({ sent: z.array(testMessage) }) },
     errors: ["person"],
     handle: async ({ body, operator, who }) => json({ sent: await operator.testMessages({ ...body, by: who.name }) }),
   }),

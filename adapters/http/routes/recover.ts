@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { recoveriesRequested, recoveryRequested } from "#events";
+import { outage } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
-import { outage } from "../schema/fleet.ts";
 import { plannable, sendsEvent, submitOrPlan } from "../submit.ts";
 
 const recover = z

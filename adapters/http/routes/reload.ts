@@ -1,21 +1,8 @@
 import { hostname } from "node:os";
-import { z } from "zod";
 import { explain, LightsoutError, withinOr } from "#events";
+import { reloaded } from "../../operator/schema/reload.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, route } from "../route.ts";
-
-const changes = z.array(z.string()).readonly().describe("the changed machines, keys and functions, as display text");
-
-const reloaded = z.strictObject({
-  instance: z.strictObject({ host: z.string(), pid: z.int() }).describe("the instance that has reloaded"),
-  sharedStore: z.boolean().describe("the store is NATS, so there may be other instances, which were not reloaded"),
-  changes,
-  warnings: z.array(z.string()).readonly(),
-  lastChange: z
-    .strictObject({ at: z.string(), changes })
-    .exactOptional()
-    .describe("if nothing has changed: the last reload that changed something"),
-});
 
 /** Shorter than the limit of every request, whose advice is about runs. */
 const timeoutMs = 25_000;

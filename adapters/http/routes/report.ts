@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { milliseconds, readDuration, UnsupportedError } from "#events";
+import { outageReport } from "../../operator/schema/report.ts";
 import { ProblemError } from "../problem.ts";
 import { json, jsonList, type Route, route } from "../route.ts";
-import { outageReport } from "../schema/report.ts";
 
 const isoTime = z.union([z.iso.date(), z.iso.datetime({ offset: true }), z.iso.datetime({ offset: true, precision: -1 })]);
 const hint = "Write it like 30d, 2027-06-30 or 2027-06-30T18:00Z";

@@ -11,12 +11,12 @@ import {
   switchesOn,
 } from "#events";
 import { isIn } from "../../inventory/port.ts";
+import { accepted as acceptedSchema } from "../../operator/schema/fleet.ts";
+import { entry } from "../../operator/schema/journal.ts";
+import { rolloutTable } from "../../operator/schema/rollout.ts";
+import { runSummary, story } from "../../operator/schema/run.ts";
 import { findParked, findRun } from "../../operator/submit.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
-import { accepted as acceptedSchema } from "../schema/fleet.ts";
-import { entry } from "../schema/journal.ts";
-import { rolloutTable } from "../schema/rollout.ts";
-import { runSummary, story } from "../schema/run.ts";
 import { lastEventId, resumeHeaders } from "../stream.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 

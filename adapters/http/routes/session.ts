@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { forEachConcurrently, harmless } from "#events";
+import { component } from "../../operator/schema/component.ts";
+import { timestamp } from "../../operator/schema/run.ts";
+import { role } from "../../operator/schema/tokens.ts";
 import { type Caller, local, nobody, unauthorized } from "../auth.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
-import { component } from "../schema/component.ts";
-import { timestamp } from "../schema/run.ts";
 import type { Holder, NewSession, SessionRow } from "../sessions.ts";
-import { role } from "./tokens.ts";
 
 const text = z.string().min(1).max(1000);
 const caller = z.strictObject({ name: z.string(), role });

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { snapshot } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
-import { snapshot } from "../schema/fleet.ts";
 
 /** Lists the stored snapshots of etcd. Taking and restoring one is requested with an event. */
 export const snapshotRoutes: readonly Route[] = [

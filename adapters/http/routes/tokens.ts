@@ -1,29 +1,7 @@
 import { z } from "zod";
-import type { TokenRow } from "../../operator/port.ts";
+import { timestamp } from "../../operator/schema/run.ts";
+import { program, role, tokenRow } from "../../operator/schema/tokens.ts";
 import { json, type Route, route } from "../route.ts";
-import { component } from "../schema/component.ts";
-import { timestamp } from "../schema/run.ts";
-
-/** What a caller may do. */
-export const role = z.enum(["viewer", "operator", "admin"]);
-
-const program = z.literal(true).exactOptional().describe("the token belongs to a program");
-
-const tokenRow = component<TokenRow>()(
-  "Token",
-  z
-    .strictObject({
-      name: z.string(),
-      role,
-      program,
-      expires: timestamp.exactOptional(),
-      lastUse: z
-        .strictObject({ at: timestamp, from: z.string().describe("the client's address, or the proxy's if there is one") })
-        .exactOptional()
-        .describe("may be a few minutes out of date if the token was used on another instance"),
-    })
-    .describe("who may use the API"),
-);
 
 /** Who may use the API. No response contains a token or its digest. */
 export const tokenRoutes: readonly Route[] = [

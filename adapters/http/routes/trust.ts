@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { trustChanged } from "#events";
+import { accepted as acceptedSchema, scorecard } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
-import { accepted as acceptedSchema, scorecard } from "../schema/fleet.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const trust = z.strictObject({ scope: z.enum(["machine", "pool"]), name: z.string().min(1), trust: z.enum(["observe", "ask", "auto"]) });

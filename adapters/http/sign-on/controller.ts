@@ -1,4 +1,4 @@
-import { type Controller, lightsout, type Problem } from "#events";
+import { type Controller, lightsout, minuteMs, type Problem } from "#events";
 import { ProblemError } from "../problem.ts";
 import { redirectUriOf, type SignOnSettings } from "./settings.ts";
 
@@ -13,8 +13,8 @@ export function signOnController(settings: SignOnSettings, publicUrl?: string): 
     name: "sign-on",
     task: "check the single sign-on provider",
     runsOn: "leader",
-    firstAfterMs: 60_000,
-    everyMs: 5 * 60_000,
+    firstAfterMs: minuteMs,
+    everyMs: 5 * minuteMs,
     async reconcile({ signal }): Promise<void> {
       const { discover } = await import("./provider.ts");
       try {
@@ -41,5 +41,5 @@ const unavailable = ({ hint, message }: ProblemError): Problem => ({
   why: message,
   ...(hint !== undefined && { hands: hint }),
   commands: [lightsout("doctor")],
-  afterMs: 15 * 60_000,
+  afterMs: 15 * minuteMs,
 });

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
-import { type Clock, cut, harmless } from "#events";
+import { type Clock, cut, harmless, minuteMs } from "#events";
 import { cookieOf } from "../browser.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type PageRoute, type RouteRequest } from "../route.ts";
@@ -10,7 +10,7 @@ import type { Identity } from "./identity.ts";
 import type { Attempt, Provider } from "./provider.ts";
 import { callbackPath, redirectUriOf, type SignOnSettings } from "./settings.ts";
 
-const attemptMs = 10 * 60_000;
+const attemptMs = 10 * minuteMs;
 /** Anybody may start a login, so discovery is shared for this long. A longer time would send people to a provider that is down. */
 const discoveryMs = 5000;
 /** Ends the secret of a login that is repeated without the scope `groups`, so that it is repeated only once. */

@@ -1,8 +1,7 @@
 import { segment } from "#adapters/cli/client.ts";
 import { maxSupportMachines, type SupportOptions } from "#adapters/cli/support-hooks.ts";
 import { hidden } from "#adapters/machineconfig/arguments.ts";
-import type { InventoryEntry } from "#adapters/operator/port.ts";
-import type { SiteStatus } from "#adapters/operator/readiness.ts";
+import type { InventoryEntry, SiteStatus } from "#adapters/operator/port.ts";
 import { builtinEvents, isObject, type RunSummary } from "#events";
 import { type Scrubber, stringsIn } from "./scrubber.ts";
 

@@ -1,5 +1,6 @@
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
+import { readPage } from "#adapters/dashboard/assets.ts";
 import { joinModules } from "#adapters/dashboard/join.ts";
 
 test("joined modules run once each, in the order of their imports, and keep their own names", () => {
@@ -15,4 +16,14 @@ test("joined modules run once each, in the order of their imports, and keep thei
   const script = joinModules("main.js", (name) => files[name] ?? "");
   runInNewContext(script, { seen });
   expect(seen).toEqual(["inner", "outer", 6]);
+});
+
+test("the page loads only its own files and its libraries, and so no schema and no zod", async () => {
+  const page = await readPage();
+  const others = new Set<string>();
+  joinModules("main.js", (path) => {
+    if (!page.has(path)) others.add(path);
+    return String(page.get(path) ?? "");
+  });
+  expect([...others].toSorted()).toEqual(["@preact/signals", "htm", "preact", "preact/hooks"]);
 });

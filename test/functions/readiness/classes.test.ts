@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { siteStatus } from "#adapters/http/schema/readiness.ts";
+import { siteStatus } from "#adapters/operator/schema/readiness.ts";
 import { setPause } from "#events";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { createClassifier } from "#functions/readiness/classify.ts";

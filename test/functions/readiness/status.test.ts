@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { siteStatus } from "#adapters/http/schema/readiness.ts";
+import { siteStatus } from "#adapters/operator/schema/readiness.ts";
 import { setPause } from "#events";
 import { paces } from "#test/simulate/process.ts";
 import { board, deviceError, type Site, startSite } from "./site.ts";

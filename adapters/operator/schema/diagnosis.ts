@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type Diagnosis, diagnosisCodes, evidenceSources } from "#adapters/operator/diagnosis.ts";
+import { type Diagnosis, diagnosisCodes, evidenceSources } from "../diagnosis.ts";
 import { action } from "./action.ts";
 import { component, rows } from "./component.ts";
 import { timestamp } from "./run.ts";

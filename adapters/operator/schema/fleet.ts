@@ -1,20 +1,8 @@
 import { z } from "zod";
 import type { Accepted, AttentionEntry } from "#events";
-import type {
-  ArmRow,
-  DeadLetter,
-  Health,
-  Hold,
-  MachineProblems,
-  Outage,
-  Question,
-  Scorecard,
-  Snapshot,
-  UnknownMachine,
-} from "../../operator/port.ts";
 import { action } from "./action.ts";
 import { sleepShadow } from "./capacity.ts";
-import { component } from "./component.ts";
+import { component, type Infer, named } from "./component.ts";
 import { timestamp, titled, verdict } from "./run.ts";
 
 /** An accepted event. */
@@ -30,7 +18,7 @@ export const accepted = component<Omit<Accepted, "position">>()(
     .describe("an accepted event; its runs do the work"),
 );
 
-export const question = component<Question>()(
+export const question = named(
   "Question",
   z
     .strictObject({
@@ -48,7 +36,7 @@ export const question = component<Question>()(
       ask: z.string(),
       plan: z.unknown(),
       from: z.string().describe("who may approve or decline"),
-      except: z.string().exactOptional().describe("the requester, who may not approve"),
+      except: z.string().exactOptional().describe("the requester, if the site requires someone else to approve"),
       wipes: z.literal(true).exactOptional().describe("approving allows disks to be wiped"),
       until: timestamp,
     })
@@ -77,14 +65,14 @@ export const attentionEntry = component<AttentionEntry>()(
     .describe("a problem that needs attention; clears when its cause is resolved"),
 );
 
-export const freeze = component<{ reason: string; by: string; since: string }>()(
+export const freeze = named(
   "Freeze",
   z
     .strictObject({ reason: z.string(), by: z.string(), since: z.string().describe("empty for a STOP file") })
     .describe("a freeze, which blocks all actions"),
 );
 
-export const hold = component<Hold>()(
+export const hold = named(
   "Hold",
   z
     .strictObject({
@@ -96,10 +84,10 @@ export const hold = component<Hold>()(
       until: timestamp.exactOptional().describe("absent if the hold lasts until it is released"),
       extendedBy: z.string().exactOptional().describe("the program that has last extended the hold of somebody else"),
     })
-    .describe("a hold, which blocks actions on a machine, pool or rack"),
+    .describe("a hold, which blocks actions on a machine, a pool, a rack or everything"),
 );
 
-export const outage = component<Outage>()(
+export const outage = named(
   "Outage",
   z
     .strictObject({
@@ -109,11 +97,11 @@ export const outage = component<Outage>()(
           machine: z.string(),
           since: timestamp.exactOptional().describe("absent if the machine has no open incident"),
           state: z.string().describe("the recovery's progress, or what is blocking it"),
-          run: z.string().exactOptional(),
+          run: z.string().exactOptional().describe("the run that has claimed the machine"),
           sick: z.string().exactOptional().describe("the cause, if the machine responds but is unhealthy; recovery does not apply to it"),
         }),
       ),
-      of: z.int().describe("how many machines should be on"),
+      of: z.int().describe("how many machines should be on, excluding those that an operator took out of service"),
       common: z
         .array(z.strictObject({ what: z.string(), lost: z.int(), of: z.int() }))
         .describe("a switch, PDU, rack or pool shared by most unresponsive machines, but not by the whole fleet"),
@@ -122,7 +110,7 @@ export const outage = component<Outage>()(
     .describe("the machines that should be on but are not responding"),
 );
 
-export const deadLetter = component<DeadLetter>()(
+const deadLetter = named(
   "DeadLetter",
   z
     .strictObject({
@@ -136,13 +124,23 @@ export const deadLetter = component<DeadLetter>()(
     .describe("an event that could not start a run, or whose run failed"),
 );
 
-export const scorecard = component<Scorecard>()(
+/** A page of dead letters, newest first. */
+export const deadLetters = z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") });
+
+export const scorecard = named(
   "Scorecard",
   z
     .strictObject({
       days: z.int(),
-      sleep: sleepShadow.exactOptional(),
-      totals: z.strictObject({ decided: z.int(), cameBackAlone: z.int(), switchedLater: z.int(), heldBack: z.int(), open: z.int() }),
+      // Absent if no machine would have slept.
+      sleep: sleepShadow.optional(),
+      totals: z.strictObject({
+        decided: z.int(),
+        cameBackAlone: z.int(),
+        switchedLater: z.int(),
+        heldBack: z.int().describe("how many of `decided` a guard other than trust would have blocked"),
+        open: z.int().describe("how many of `decided` have neither returned nor had their power changed yet"),
+      }),
       rows: z
         .array(
           z.strictObject({
@@ -150,23 +148,26 @@ export const scorecard = component<Scorecard>()(
             function: z.string(),
             machine: z.string(),
             at: timestamp,
-            would: z.string(),
-            verdicts: z.array(verdict),
+            would: z.string().describe("what the run would have done, as display text"),
+            verdicts: z.array(verdict).describe("every guard's verdict at that time"),
             heldBackBy: z.array(z.string()).describe("guards that would have stopped it at any trust level"),
-            notRecovery: z.literal(true).exactOptional().describe("the run was not the recovery of an unresponsive machine"),
+            notRecovery: z
+              .literal(true)
+              .exactOptional()
+              .describe("the run was not the recovery of an unresponsive machine, so `then` is never came-back-alone"),
             // biome-ignore lint/suspicious/noThenProperty: a field of the response, which never holds a function.
             then: z.enum(["came-back-alone", "switched-later", "open"]),
-            afterMs: z.number().exactOptional(),
+            afterMs: z.number().exactOptional().describe("the time from the decision to what `then` describes; absent while that is open"),
           }),
         )
-        .describe("oldest first"),
+        .describe("the decisions that were not carried out, oldest first"),
     })
     .describe("what Lightsout would have done for machines in observe mode, and what happened afterwards"),
 );
 
 const who = { site: z.string(), version: z.string() };
 
-export const health = component<Health & { site: string; version: string }>()(
+export const health = named(
   "Health",
   z
     .strictObject({
@@ -177,75 +178,34 @@ export const health = component<Health & { site: string; version: string }>()(
       runs: z.strictObject({ working: z.int(), parked: z.int() }),
       frozen: z.boolean(),
       attention: z.strictObject({ urgent: z.int(), normal: z.int(), news: z.int() }).describe("how many problems need attention"),
-      upToDate: z.boolean(),
+      upToDate: z
+        .boolean()
+        .describe("whether the current lightsout.yaml is in use; false while it cannot be read or applied, and the log says why"),
     })
     .describe("whether Lightsout is healthy"),
 );
 
-export const unknownHealth = component<{ ok: false; detail: string; site: string; version: string }>()(
+export const unknownHealth = named(
   "UnknownHealth",
   z.strictObject({ ...who, ok: z.literal(false), detail: z.string() }).describe("the health could not be read"),
 );
 
-export const briefHealth = component<{ ok: boolean }>()(
-  "BriefHealth",
-  z.strictObject({ ok: z.boolean() }).describe("the response without a token"),
-);
+export const briefHealth = named("BriefHealth", z.strictObject({ ok: z.boolean() }).describe("the response without a token"));
 
-export const machineProblems = component<MachineProblems>()(
-  "MachineProblems",
-  z.strictObject({
-    machine: z.string(),
-    problems: z
-      .array(
-        z.strictObject({
-          code: z.string(),
-          level: z.enum(["error", "warning"]),
-          path: z.string(),
-          message: z.string(),
-          fix: z.string(),
-        }),
-      )
-      .describe("errors first"),
-  }),
-);
-
-export const refusedBoot = z.strictObject({ address: z.string(), at: timestamp, why: z.string() });
-
-export const unknownMachine = component<UnknownMachine>()(
-  "UnknownMachine",
-  z
-    .strictObject({
-      uuid: z.string().exactOptional(),
-      serial: z.string().exactOptional(),
-      macs: z.array(z.string()),
-      address: z.string(),
-      at: timestamp,
-      why: z.string().describe("why it matches no machine"),
-    })
-    .describe("a machine that contacted the boot server but is not in the inventory; its identity is self-reported"),
-);
-
-export const armRow = component<ArmRow>()(
-  "Arm",
-  z
-    .strictObject({
-      machine: z.string(),
-      run: z.string(),
-      state: z.enum(["armed", "taken", "consumed", "disarmed"]),
-      boots: z.string().describe("the kernel that the machine is allowed to load"),
-      expires: timestamp,
-      evidence: z
-        .array(z.strictObject({ stage: z.string(), at: timestamp, detail: z.string() }))
-        .describe("the observed boot stages, oldest first"),
-      refused: z.array(refusedBoot).describe("other clients that tried to boot as this machine and were refused"),
-    })
-    .describe("a machine's last permission to boot from the network"),
-);
-
-export const snapshot = component<Snapshot>()(
+export const snapshot = named(
   "Snapshot",
   z
     .strictObject({ name: z.string(), bytes: z.int(), sha256: z.string(), at: timestamp, where: z.string() })
     .describe("a stored etcd snapshot"),
 );
+
+export type Question = Infer<typeof question>;
+export type Hold = Infer<typeof hold>;
+export type Outage = Infer<typeof outage>;
+export type LostMachine = Outage["lost"][number];
+export type DeadLetter = Infer<typeof deadLetter>;
+export type DeadLetters = Infer<typeof deadLetters>;
+export type Scorecard = Infer<typeof scorecard>;
+export type ShadowRow = Scorecard["rows"][number];
+export type Health = Omit<Infer<typeof health>, keyof typeof who>;
+export type Snapshot = Infer<typeof snapshot>;

@@ -1,7 +1,6 @@
 import { z } from "zod";
 import type { ActVerb, Obligation, RunOutcome, RunSummary, Switched, Verdict } from "#events";
-import type { RunCause } from "../../operator/port.ts";
-import { component } from "./component.ts";
+import { component, type Infer, named } from "./component.ts";
 
 /** A time as in every response: ISO 8601, in UTC. */
 export const timestamp = z.iso.datetime();
@@ -136,21 +135,29 @@ export const runSummary = component<RunSummary>()(
     .describe("one execution of a function for one event"),
 );
 
-const cause = component<RunCause>()(
+const cause = named(
   "RunCause",
   z
     .strictObject({
-      is: z.enum(["person", "lightsout", "program", "run"]),
-      by: z.string().describe("the original requester, even if another run started this run"),
+      is: z.enum(["person", "lightsout", "program", "run"]).describe("run: another run; program: an alert, a webhook or a message on NATS"),
+      by: z.string().describe("the original requester (a person or a part of Lightsout), even if another run started this run"),
       reason: z.string().exactOptional().describe("the reason that was given with the event"),
-      parent: z.string().exactOptional().describe("the parent run"),
-      text: z.string().describe("display text; includes the parent run's cause"),
+      parent: z.string().exactOptional().describe("the id of the run that started this run"),
+      text: z.string().describe("display text, such as `requested by alex: new firmware`; includes the parent run's cause"),
     })
     .describe("who or what started a run"),
 );
 
-/** The fields that tell a run's story. */
-export const story = {
-  cause: cause.exactOptional(),
-  says: z.string().exactOptional().describe("one sentence on what the run is doing or how it ended"),
-};
+/** A run as it is described to people, in the same words in every interface. */
+const runStory = z.strictObject({
+  cause,
+  says: z
+    .string()
+    .describe("one sentence on what the run is doing or how it ended, such as `gpu-01 was upgraded: Talos v1.13.9 to v1.14.0`"),
+});
+
+/** The fields of a story, for a response that may lack them. */
+export const story = { cause: cause.exactOptional(), says: runStory.shape.says.exactOptional() };
+
+export type RunCause = Infer<typeof cause>;
+export type RunStory = Infer<typeof runStory>;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { partKinds } from "#events";
-import type { HardwareRow } from "../../operator/port.ts";
+import type { HardwareRow } from "../hardware.ts";
 import { component } from "./component.ts";
 import { timestamp } from "./run.ts";
 
