@@ -4,11 +4,16 @@ import { createOutlets, type OpenOutlet } from "#adapters/power/mains/outlets.ts
 import type { Mains } from "#adapters/power/mains/port.ts";
 import type { BmcAbout, Power, Powers, Recording, RecordingOptions, SelfDescribing } from "#adapters/power/port.ts";
 import { createDisplayPower } from "#adapters/power/reads.ts";
-import type { Clock } from "#events";
-import { type FunctionSpec, UnsupportedError } from "#events";
+import { type ActVerb, type Clock, type FunctionSpec, UnsupportedError } from "#events";
 import type { Supply } from "#functions/fleet/supplies.ts";
+import { isRunbook } from "#functions/rules/traits.ts";
 import { fedBy } from "#functions/ups/rules/battery.ts";
 import type { Config, MachineConfig } from "../schema/schema.ts";
+
+const bmcVerbs: readonly ActVerb[] = ["power-on", "power-off", "force-off", "reset", "boot-once", "reset-controller", "flash", "set-bios"];
+
+const mayUseBmc = (spec: FunctionSpec): boolean =>
+  isRunbook(spec) ? spec.acts.some((verb) => bmcVerbs.includes(verb)) : spec.uses.includes("power");
 
 /**
  * Reads a machine's power state as soon as an event about it arrives, while the event is still being stored. The login to the BMC takes
@@ -16,8 +21,8 @@ import type { Config, MachineConfig } from "../schema/schema.ts";
  */
 export const earlyLogin =
   (powers: Powers) =>
-  (spec: Pick<FunctionSpec, "uses">, machine: string): void => {
-    if (!spec.uses.includes("power")) return;
+  (spec: FunctionSpec, machine: string): void => {
+    if (!mayUseBmc(spec)) return;
     // The run will notice and report any error.
     const readState = async () => powers.of(machine).state();
     readState().catch(() => undefined);

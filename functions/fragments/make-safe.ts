@@ -17,6 +17,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { askBmc } from "../probes/mains.ts";
+import { isRunbook, traitsOf } from "../rules/traits.ts";
 import { clearNextStart } from "./boot.ts";
 import { bringBack, lastSwitch, takingDown } from "./bring-back.ts";
 import { observePast } from "./past-acts.ts";
@@ -53,7 +54,8 @@ function ownActs(acts: readonly PastAct[], entries: readonly Entry[]): readonly 
 }
 
 /** Whether the function works on many machines, and starts a run for each. */
-export const startsRuns = ({ acts, uses }: FunctionSpec): boolean => acts.length === 0 && uses.includes("childRuns");
+export const startsRuns = (spec: FunctionSpec): boolean =>
+  isRunbook(spec) ? traitsOf(spec).startsRuns === true : spec.acts.length === 0 && spec.uses.includes("childRuns");
 
 /** What a worker would do with an open run, as far as its journal shows. */
 export type Outlook = "goes-on" | "anew" | "follows-children" | "finishes" | "parks" | "stays-parked";

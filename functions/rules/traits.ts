@@ -54,8 +54,14 @@ export interface ActingTraits extends RequestTraits, DisplayTraits {
   readonly takesOverFrom: readonly RunbookId[];
 }
 
+/** The traits of a runbook that does not act. */
+export interface NonActingTraits extends DisplayTraits {
+  /** Whether it starts child runs and waits for them. An interrupted run then waits for its children before it ends. */
+  readonly startsRuns: boolean;
+}
+
 /** The traits of any function. */
-export interface Traits extends Omit<ActingTraits, "worksOn"> {
+export interface Traits extends Omit<ActingTraits, "worksOn">, Partial<NonActingTraits> {
   /** The runbook that the function is, or replaces. */
   readonly runbook?: RunbookId;
   readonly worksOn?: ActingTraits["worksOn"];
@@ -70,6 +76,9 @@ export interface FunctionWithTraits extends FunctionSpec {
 export const defaultTraits: Traits = { takesOverFrom: [], quietHours: "ignores", mayRestartOneOfTwo: false, ifParentTimesOut: "continue" };
 
 export const traitsOf = (spec: Pick<FunctionWithTraits, "id" | "traits">): Traits => spec.traits ?? defaultTraits;
+
+/** Whether the function is a built-in runbook. A runbook gets all ports, so its `uses` does not show what it does. */
+export const isRunbook = (spec: FunctionWithTraits): boolean => !spec.own && traitsOf(spec).runbook !== undefined;
 
 /** Looks up the traits of a stored run's function. */
 export type TraitsById = (id: string) => Traits;
