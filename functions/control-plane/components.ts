@@ -1,9 +1,8 @@
 // Reads the components of Kubernetes on a machine. Talos answers even while the API server is down.
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { type Command, isOlder, minorOf, program } from "#events";
+import { type Command, isOlder, minorOf, program, ifAnswered } from "#events";
 import type { Ports } from "../define.ts";
-import { tried } from "../diagnosis/examine.ts";
 import { hideArgumentValues } from "../rules/talos-health.ts";
 import { serverComponents } from "../upgrade/rules/kubernetes-path.ts";
 import { talosctl } from "./talosctl.ts";
@@ -30,7 +29,7 @@ const podOf = ({ node }: Machine, component: KubernetesComponent): string => `ku
 
 /** The static pods of a control plane. Empty if it runs none, as with k3s. Throws if neither Talos nor the cluster can tell. */
 export async function readServerComponents(machine: Machine, ports: ComponentPorts, signal: AbortSignal): Promise<ComponentState[]> {
-  const pods = await tried(() => ports.talos.of(machine.name).staticPods?.(signal));
+  const pods = await ifAnswered(() => ports.talos.of(machine.name).staticPods?.(signal), signal);
   const fromTalos = serverComponents.flatMap((component): ComponentState | [] => {
     const pod = pods?.find(({ id }) => id === podOf(machine, component));
     return pod ? { ...pod, component } : [];
@@ -65,14 +64,14 @@ export async function explainFailure(
     return { error: undefined, rollback: undefined, showLog: program("kubectl", "-n", "kube-system", "logs", `${component}-${node}`) };
   const id = component === "kubelet" ? component : `${podOf(machine, component)}:${component}`;
   const [lines = [], rollback] = await Promise.all([
-    tried(() => ports.talos.of(name).containerLog?.(id, signal)),
-    tried(async () => {
+    ifAnswered(() => ports.talos.of(name).containerLog?.(id, signal), signal),
+    ifAnswered(async () => {
       const running = await ports.talos.of(name).configuration(signal);
       const version = previousVersion(running, component, before, ports);
       const patch = version && ports.configs.kubernetesPatch?.(running, component, version);
       if (!version || !patch) return undefined;
       return { version, command: talosctl(machine, "patch", "machineconfig", "--mode", "no-reboot", "--patch", patch) };
-    }),
+    }, signal),
   ]);
   return { error: lastError(lines), rollback, showLog: talosctl(machine, "logs", ...(component === "kubelet" ? [] : ["-k"]), id) };
 }

@@ -1,18 +1,10 @@
-import {
-  type ControllerContext,
-  createPause,
-  forEachConcurrently,
-  gpuFaultsDismissed,
-  hardwareRecord,
-  isSameJson,
-  type RuntimeContext,
-} from "#events";
+import { type ControllerContext, createPause, forEachConcurrently, gpuFaultsDismissed, hardwareRecord, isSameJson, type RuntimeContext, ifAnswered } from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { isStarted, isTalosSick } from "../rules/talos-health.ts";
-import { examineBmc, examineOs, tried } from "./examine.ts";
+import { examineBmc, examineOs } from "./examine.ts";
 import { readLinkLog } from "./link-log.ts";
 import type { Notes } from "./notes.ts";
 import { lackOfGpus, type OsReading } from "./rules/diagnosis-facts.ts";
@@ -115,7 +107,7 @@ export function createExaminations(options: ExaminationOptions) {
   };
 
   const askLinks = async ({ machine: { name }, now }: MachineFacts): Promise<void> => {
-    const lines = await tried(() => readLinkLog(ports.talos.of(name), signal));
+    const lines = await ifAnswered(() => readLinkLog(ports.talos.of(name), signal), signal);
     if (!lines || signal.aborted) return;
     await notes.changeStored(name, (record) =>
       record.trouble
@@ -128,7 +120,7 @@ export function createExaminations(options: ExaminationOptions) {
   const finishedBoots = new Map<string, string | undefined>();
   const screen = async (facts: MachineFacts): Promise<void> => {
     const { name, role } = facts.machine;
-    const health = await tried(() => readTalosHealth(ports.talos.of(name), role, signal));
+    const health = await ifAnswered(() => readTalosHealth(ports.talos.of(name), role, signal), signal);
     if (health?.status.stage === "running") finishedBoots.set(name, facts.node?.bootID);
     if (!isTalosSick(health)) return;
     await askOs(facts);

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
-import { compareIdentity, type Hardware, messageOf } from "#events";
+import { compareIdentity, type Hardware, messageOf, ifAnswered } from "#events";
 import type { Ports } from "../define.ts";
 import { readTalosHealth } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
@@ -12,15 +12,6 @@ import type { BmcReading, OsReading } from "./rules/diagnosis-facts.ts";
 // What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
 
 type Asked = Pick<Ports, "cluster" | "configs" | "history" | "os" | "power" | "talos">;
-
-/** The result of a read; `undefined` if it fails, also before it is sent. */
-export async function tried<Answer>(read: () => Promise<Answer> | undefined): Promise<Answer | undefined> {
-  try {
-    return await read();
-  } catch {
-    return undefined;
-  }
-}
 
 /**
  * Asks Talos, the machine's ports, and the DRA driver. `bootId` shows a restart that no kubelet lives to report.
@@ -35,13 +26,13 @@ export async function examineOs(
   known?: NodeView,
 ): Promise<{ readonly os: OsReading; readonly bootId: string | undefined }> {
   const { name } = machine;
-  const talos = ports.talos.absent ? undefined : await tried(async () => ports.talos.of(name));
-  const [presence, signs] = await Promise.all([tried(() => talos?.presence(signal)), tried(() => ports.os.signsOfLife(name, signal))]);
+  const talos = ports.talos.absent ? undefined : await ifAnswered(async () => ports.talos.of(name));
+  const [presence, signs] = await Promise.all([ifAnswered(() => talos?.presence(signal), signal), ifAnswered(() => ports.os.signsOfLife(name, signal), signal)]);
   const isOurs = talos !== undefined && presence?.is === "ours";
   const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
   const isElsewhere = presence !== undefined && !presence.wrongDate && (!isOurs || isOther);
   // A machine that serves is asked only once, so a busy API must not hide its move.
-  const nodeOf = async () => (await tried(() => ports.cluster.node(name, signal))) ?? known;
+  const nodeOf = async () => (await ifAnswered(() => ports.cluster.node(name, signal), signal)) ?? known;
   const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await nodeOf()) : undefined;
   const os: OsReading = {
     at: now,
@@ -67,7 +58,8 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
     const health = await readTalosHealth(talos, machine.role, signal);
     const mistake = misconfigurationOf(health);
     const needsChange = mistake !== undefined || isTalosSick(health);
-    const lastChange = needsChange ? await tried(() => ports.history.lastConfigChange?.(machine.name)) : undefined;
+    // The last change is only a hint, so a failure of the store must not discard what Talos has answered.
+    const lastChange = needsChange ? await ports.history.lastConfigChange?.(machine.name).catch(() => undefined) : undefined;
     return {
       ...noAnswers,
       ...health,
@@ -75,10 +67,10 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
         misconfiguration: { ...mistake, isDeclared: ports.configs.has(machine.name) && !ports.configs.followed?.has(machine.name) },
       }),
       ...(lastChange && { lastChange }),
-      bootId: await tried(() => talos.bootId(signal)),
+      bootId: await ifAnswered(() => talos.bootId(signal), signal),
     };
   } catch (error) {
-    const credential = await tried(async () => ports.talos.credential());
+    const credential = await ifAnswered(async () => ports.talos.credential());
     return { ...noAnswers, unread: { why: messageOf(error), isExpired: credential !== undefined && credential.expiresAt <= now } };
   }
 }
@@ -100,8 +92,8 @@ export async function examineBmc(
   signal: AbortSignal | undefined,
 ): Promise<BmcReading> {
   const { last, now, since } = known;
-  const hardware = (await tried(() => power.of(machine).hardware?.(last, signal))) ?? last;
-  const all = (await tried(() => power.of(machine).eventLog({ limit: 16 }, signal))) ?? [];
+  const hardware = (await ifAnswered(() => power.of(machine).hardware?.(last, signal), signal)) ?? last;
+  const all = (await ifAnswered(() => power.of(machine).eventLog({ limit: 16 }, signal), signal)) ?? [];
   // Without a time, only the newest lines can be about this trouble.
   const recent = all.filter(({ at }, index) => (at === undefined ? index >= all.length - maxLines : Date.parse(at) >= since - leadMs));
   return { at: now, faults: hardware?.faults.slice(0, maxFaults) ?? [], log: recent.filter(tells).slice(-maxLines) };

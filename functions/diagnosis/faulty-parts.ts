@@ -1,17 +1,4 @@
-import {
-  acceptableProblems,
-  bucketCopy,
-  type DescribeFaults,
-  type Fault,
-  lightsout,
-  listed,
-  type PartKind,
-  type Problem,
-  partFaultsRecord,
-  partKey,
-  type RuntimeContext,
-  type TrackedFault,
-} from "#events";
+import { acceptableProblems, bucketCopy, type DescribeFaults, type Fault, lightsout, listed, type PartKind, type Problem, partFaultsRecord, partKey, type RuntimeContext, type TrackedFault, plural } from "#events";
 import type { Ports } from "../define.ts";
 import { partFaultText } from "./rules/diagnosis-evidence.ts";
 
@@ -58,7 +45,7 @@ const describe: DescribeFaults<MachineFault> = (faults) => {
   return {
     severity: "normal",
     machines,
-    what: `${listed(machines)} ${machines.length === 1 ? "has" : "have"} ${parts}`,
+    what: `${listed(machines)} ${plural(machines.length, "has", "have")} ${parts}`,
     why: [...described, ...more, ...[...events].map((message) => `its BMC sent: ${message}`)].join("; "),
     hands: `Check the ${noun}${part.kind === "supply" ? " and its cord" : ""}, and replace it if it is broken`,
     commands: [lightsout("log", machine), lightsout("identify", machine)],

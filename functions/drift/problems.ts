@@ -1,22 +1,4 @@
-import {
-  type Advice,
-  afterRefusal,
-  bucketCopy,
-  byHand,
-  type Command,
-  endingText,
-  followRefusals,
-  isAsleep,
-  type LedgerEntry,
-  lightsout,
-  listed,
-  type Problem,
-  type ProblemSource,
-  type RunOutcome,
-  type RunSummary,
-  type RuntimeContext,
-  type StoredEntry,
-} from "#events";
+import { type Advice, afterRefusal, bucketCopy, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry, plural } from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
 import { upgradeObstacle } from "../upgrade/rules/upgrade-path.ts";
 import { findFailedRollouts } from "./failed-rollouts.ts";
@@ -133,7 +115,7 @@ function problemOf(subject: string, cases: readonly [Case, ...Case[]], survey: S
   const { declared, of: aspect } = cases[0].difference;
   const machines = cases.map(({ of }) => of.machine.name).toSorted();
   const running = listed([...new Set(cases.map(({ difference }) => difference.running))]);
-  const who = (one: string, many: string) => `${listed(machines)} ${machines.length === 1 ? one : many}`;
+  const who = (one: string, many: string) => `${listed(machines)} ${plural(machines.length, one, many)}`;
   const runs = who("runs", "run");
   const some = machines.slice(0, maxNamed);
   const proposal = cases.findLast((one) => one.proposal)?.proposal;

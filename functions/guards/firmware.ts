@@ -1,20 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
-import {
-  type ActIntent,
-  type ActVerb,
-  answerOrReason,
-  commandText,
-  type Entry,
-  firmwareUpdateRequested,
-  type GuardSources,
-  hasActed,
-  isEventOf,
-  lightsout,
-  powerOffRequested,
-  powerRecord,
-  switchesOff,
-} from "#events";
+import { type ActIntent, type ActVerb, answerOrReason, commandText, type Entry, firmwareUpdateRequested, type GuardSources, hasActed, isEventOf, lightsout, powerOffRequested, powerRecord, switchesOff, ifAnswered, withDeadline } from "#events";
 import type { Ports } from "../define.ts";
 import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
@@ -72,11 +58,8 @@ export function firmwareGuard(
     // A plan judges many acts in one request, which must not wait for a silent BMC each time.
     if (isSilent && intent.planned) return undefined;
     const timeoutMs = timeoutsMs[isSilent ? "silent" : isShedding(intent) ? "battery" : "usual"];
-    const over = new AbortController();
-    const reading = answerOrReason(() => power.of(machine, "bmc-only").activity(over.signal));
-    const timeout = throughBmc.includes(verb) ? [] : [clock.sleep(timeoutMs, over.signal)];
-    const answer = await Promise.race([reading, ...timeout]).finally(() => over.abort());
-    return typeof answer === "object" ? answer : undefined;
+    const read = (signal?: AbortSignal) => power.of(machine, "bmc-only").activity(signal);
+    return ifAnswered(() => (throughBmc.includes(verb) ? read() : withDeadline(clock, timeoutMs, read)));
   };
 
   const recordOf = async (machine: string, activity?: Activity): Promise<FlashRecord> => {

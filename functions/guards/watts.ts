@@ -1,19 +1,4 @@
-import {
-  type ActIntent,
-  type ActVerb,
-  bucketCopy,
-  cached,
-  createRecords,
-  filterAsync,
-  lastAct,
-  type PowerSeen,
-  powerRecord,
-  type RuntimeContext,
-  switchesOff,
-  switchesOn,
-  type Watts,
-  wattsKey,
-} from "#events";
+import { type ActIntent, type ActVerb, bucketCopy, cached, createRecords, filterAsync, lastAct, type PowerSeen, powerRecord, type RuntimeContext, switchesOff, switchesOn, type Watts, wattsKey, oneAtATime } from "#events";
 import type { Ports } from "../define.ts";
 import { isPreflight, wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
@@ -53,12 +38,9 @@ export function wattsGuard(
   const isInUse = async ({ machine, run }: Share) => (await claims.holder(machine))?.run === run;
 
   /** The runs of one worker write in turn. Otherwise hundreds of them would make each other try again. */
-  let writing: Promise<unknown> = Promise.resolve();
-  const change = (next: (shares: readonly Share[]) => readonly Share[] | undefined) => {
-    const written = writing.then(() => records().change(key, (shares = []) => next(shares)));
-    writing = written.catch(() => undefined);
-    return written;
-  };
+  const inTurn = oneAtATime();
+  const change = (next: (shares: readonly Share[]) => readonly Share[] | undefined) =>
+    inTurn(() => records().change(key, (shares = []) => next(shares)));
   const including = (shares: readonly Share[], share: Share) => [...shares.filter(({ machine }) => machine !== share.machine), share];
   const endReturn = (matches: (share: Share) => boolean) =>
     change((shares) => {

@@ -1,5 +1,5 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
-import { humanDuration } from "#events";
+import { humanDuration, counted } from "#events";
 import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../upgrade/rules/rollout-plan.ts";
 
 /** What is known of a machine whose turn has come. */
@@ -45,7 +45,7 @@ export function tableOf(course: Course): RolloutTable {
   const time = leftMs !== undefined && `about ${humanDuration(Math.max(1, Math.round(leftMs / 60_000)) * 60_000)}`;
   const progress =
     rest === "planned"
-      ? [`${total} ${total === 1 ? "machine" : "machines"}`, paceOf(plan), time]
+      ? [counted(total, "machine"), paceOf(plan), time]
       : [`${done} of ${total} done`, failed > 0 && `${failed} failed`, time && `${time} left`];
   const says = ordered.length === 0 ? "nothing to do" : progress.filter(Boolean).join(", ");
   return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [] };

@@ -1,5 +1,4 @@
-import { once } from "node:events";
-import { withTimeout } from "#events";
+import { withTimeout, ifAnswered, raceAbort } from "#events";
 import type { Ports } from "../define.ts";
 import { whatAnswersOn } from "./mains.ts";
 
@@ -30,8 +29,7 @@ const clusterMs = 1000;
 /** The reading, or `null` if it fails or is late. */
 async function orNull<Value>(read: () => Promise<Value | undefined>, soon: AbortSignal): Promise<Value | null> {
   if (soon.aborted) return null;
-  const reading = async () => read();
-  return (await Promise.race([reading().catch(() => null), once(soon, "abort").then(() => null)])) ?? null;
+  return (await ifAnswered(() => raceAbort(read(), soon), soon)) ?? null;
 }
 
 /** Reads every source that can later show a start. */

@@ -1,4 +1,4 @@
-import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext } from "#events";
+import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext, plural } from "#events";
 import { quorumLoss } from "../control-plane/etcd-problems.ts";
 import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-plane/records.ts";
 
@@ -15,7 +15,7 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
     machines,
     // The grace period has shown that this is no short interruption.
     ...(silent.some(([, { hasLasted }]) => hasLasted) && { afterMs: 0 }),
-    what: `The Kubernetes API is not responding, nor ${machines.length === 1 ? "is the control plane" : "are the control planes"} ${listed(machines)}`,
+    what: `The Kubernetes API is not responding, nor ${plural(machines.length, "is the control plane", "are the control planes")} ${listed(machines)}`,
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
     commands: [
       ...[...runs].map((run) => lightsout("show", run)),

@@ -1,10 +1,10 @@
 import type { NodeView, Picture } from "#adapters/cluster/port.ts";
-import { canonical, type Settings } from "#events";
+import { canonical, type Settings, oneAtATime } from "#events";
 
 /** Saves the holds that people set on Nodes, so that they are known while the cluster does not answer. */
 export function createHeldNodes(settings: Settings): (picture: Picture) => Promise<void> | undefined {
   let kept: string | undefined;
-  let turn: Promise<void> = Promise.resolve();
+  const inTurn = oneAtATime();
   let waiting = 0;
 
   const keep = async ({ nodes, reachable }: Picture) => {
@@ -28,7 +28,6 @@ export function createHeldNodes(settings: Settings): (picture: Picture) => Promi
       keep(picture).finally(() => {
         waiting -= 1;
       });
-    turn = turn.then(next, next);
-    return turn;
+    return inTurn(next);
   };
 }

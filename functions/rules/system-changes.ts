@@ -1,6 +1,6 @@
 import type { Stated } from "#adapters/machineconfig/port.ts";
 import type { Build } from "#adapters/os/port.ts";
-import { factoryInstallerIn, isStockInstaller, publicFactory, repositoryOf } from "#events";
+import { factoryInstallerIn, isStockInstaller, publicFactory, repositoryOf, plural } from "#events";
 
 /** What a machine should run. */
 export type SystemTarget = {
@@ -64,7 +64,7 @@ const extensionsChange: Change = (running, target) => {
   return lost.length > 0 ? `it loses ${extensionsIn(lost)}` : undefined;
 };
 
-const extensionsIn = (names: readonly string[]): string => `the extension${names.length > 1 ? "s" : ""} ${names.join(", ")}`;
+const extensionsIn = (names: readonly string[]): string => `the ${plural(names.length, "extension")} ${names.join(", ")}`;
 
 const platformChange: Change = ({ installer, platform }, target) => {
   if (target.platform === undefined) return undefined;

@@ -1,5 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
+import { faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate, counted } from "#events";
 import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import type { Policy } from "../../rules/policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
@@ -92,7 +92,7 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
   const { size } = new Set(counted.map(({ ended }) => ended?.at));
   if (size < count || !counted.includes(fault)) return undefined;
-  return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
+  return `it had ${counted(size, "fault")} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
 }
 
 /** What was tried for any open fault of the same GPU: a fault that changes its code is not a reason to try again. */
