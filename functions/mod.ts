@@ -17,8 +17,8 @@ export {
 export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
 export { fence } from "./fragments/fence.ts";
 export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
-export { takeOutOfService } from "./fragments/public-service.ts";
-export { cordon, proveReturned, uncordon } from "./fragments/service.ts";
+export { cordon, takeOutOfService, uncordon } from "./fragments/public-service.ts";
+export { proveReturned } from "./fragments/service.ts";
 export { confirmLost } from "./probes/lost.ts";
 export { collectEvidence } from "./recovery/steps/lost.ts";
 

@@ -55,7 +55,7 @@ export type JobName = { readonly namespace: string; readonly name: string };
 /** Runs checks in the cluster. */
 export interface ClusterChecks {
   /** Whether the pod of the Job uses a PersistentVolumeClaim. */
-  hasClaims?(check: JobCheck): boolean;
+  hasClaims(check: JobCheck): boolean;
   /** Passes only if there are such objects, and each meets the condition. */
   evaluate(machine: string, check: ConditionCheck, signal?: AbortSignal): Promise<CheckState>;
   /**
@@ -64,7 +64,7 @@ export interface ClusterChecks {
    */
   startJob(machine: string, check: JobCheck, id: string, signal?: AbortSignal, options?: JobOptions): Promise<JobName>;
   /** Throws if the Job cannot be created, or its pod could not start on the drained machine. Creates nothing. */
-  tryJob?(machine: string, check: JobCheck, signal?: AbortSignal, options?: JobOptions): Promise<void>;
+  tryJob(machine: string, check: JobCheck, signal?: AbortSignal, options?: JobOptions): Promise<void>;
   /** A Job that is gone has failed. */
   jobState(machine: string, job: JobName, signal?: AbortSignal): Promise<CheckState>;
   /** Removes the Job with its pods. Idempotent. */

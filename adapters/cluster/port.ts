@@ -42,7 +42,7 @@ export interface Cluster {
   /** Names of the volumes still attached to the Node (VolumeAttachments). */
   attachments(machine: string, signal?: AbortSignal, options?: AttachmentFilter): Promise<string[]>;
   /** Whether ceph-csi would blocklist the Node if the out-of-service taint detached its volumes now. */
-  isFencedByCeph?(machine: string, signal?: AbortSignal): Promise<boolean>;
+  isFencedByCeph(machine: string, signal?: AbortSignal): Promise<boolean>;
   /**
    * Sets `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `proof` is called immediately before the write and must throw if the
    * machine is not proven off. Needs a permit, because the taint force-detaches storage.
@@ -52,7 +52,7 @@ export interface Cluster {
    * Removes the terminating pods of a Node that has this taint, without waiting for its kubelet or for pod GC. `proof` is called after the
    * pods were listed, and must throw if the machine is not proven off. Idempotent.
    */
-  removeTerminatingPods?(machine: string, proof: () => Promise<void>, signal?: AbortSignal): Promise<PodRemoval>;
+  removeTerminatingPods(machine: string, proof: () => Promise<void>, signal?: AbortSignal): Promise<PodRemoval>;
   /** Removes the taint. Idempotent. */
   untaintOutOfService(machine: string, signal?: AbortSignal): Promise<void>;
   /**
@@ -89,9 +89,9 @@ export interface Cluster {
    */
   clockOffset?(signal?: AbortSignal): Promise<number | "not-yet-valid" | "expired" | undefined>;
   /** The Services with addresses outside the cluster's own network; `undefined` without the permission to list them. */
-  services?(signal?: AbortSignal): Promise<readonly ServiceView[] | undefined>;
+  services(signal?: AbortSignal): Promise<readonly ServiceView[] | undefined>;
   /** Why Lightsout may not use the API; `undefined` if it may. Rejects if the API does not answer. */
-  checkAccess?(signal?: AbortSignal): Promise<AccessFailure | undefined>;
+  checkAccess(signal?: AbortSignal): Promise<AccessFailure | undefined>;
   /** The control-plane parts that run on the machine (static pods, kube-proxy and the kubelet), with the version of each. */
   components(machine: string, signal?: AbortSignal): Promise<readonly ComponentView[]>;
   /**
@@ -337,7 +337,7 @@ export interface Kubeconfig {
   /** The configured file. Throws `LO_NOT_CONFIGURED` if there is none. */
   where(): string;
   /** Whether a file is configured and does not exist, as before the cluster is created. */
-  isMissing?(): boolean;
+  isMissing(): boolean;
   /**
    * Replaces the file atomically; only its owner can read it. The old content is saved in a file next to it. Idempotent. Returns the file's
    * path. The text is a secret.

@@ -12,9 +12,9 @@ export interface MachineConfigs {
   /** Whether its version and its image are declared, so that `declared` returns a result. Check this first when you go through all machines. */
   has(machine: string): boolean;
   /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared, or if the machine follows. */
-  versions?(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;
+  versions(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;
   /** For each machine a digest of what its configuration is made of, apart from versions and image. Composes nothing. */
-  digests?(machines: readonly string[]): Promise<ReadonlyMap<string, string>>;
+  digests(machines: readonly string[]): Promise<ReadonlyMap<string, string>>;
   /**
    * The whole machine configuration. It is a secret: never journal, log or show it. Files are read again for every call. Throws
    * `LO_MACHINE_CONFIG` and `LO_CONFIG_PATCH` if the configuration cannot be composed.
@@ -25,36 +25,36 @@ export interface MachineConfigs {
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
   problems(machine: string, target?: Pick<Target, "copy">): Promise<readonly ConfigProblem[]>;
   /** The addresses and host names that the asked machines share with any of `all`, by machine. It reads the files of all. */
-  duplicates?(asked: readonly Addressed[], all: readonly Addressed[]): Promise<ReadonlyMap<string, readonly ConfigProblem[]>>;
+  duplicates(asked: readonly Addressed[], all: readonly Addressed[]): Promise<ReadonlyMap<string, readonly ConfigProblem[]>>;
   /** The virtual IPs in the machine's files. Files that cannot be read have none. */
-  virtualAddresses?(machine: string): Promise<readonly string[]>;
+  virtualAddresses(machine: string): Promise<readonly string[]>;
   /** What an installation needs and the machine's declaration lacks. */
-  undeclared?(machine: string): readonly ("version" | "base" | "disk")[];
+  undeclared(machine: string): readonly ("version" | "base" | "disk")[];
   /** Differences between `running` and the declared configuration. Contains no secret. */
   diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
   /** What an installation would do to the settings in `running`, apart from the installer, the disk and the versions of Kubernetes. */
-  replacedSettings?(machine: string, running: string, target?: Target): Promise<ReplacedSettings>;
+  replacedSettings(machine: string, running: string, target?: Target): Promise<ReplacedSettings>;
   /** When the base file was last written, in milliseconds since the epoch; `undefined` if that is not known. */
-  baseChangedAt?(machine: string): Promise<number | undefined>;
+  baseChangedAt(machine: string): Promise<number | undefined>;
   /** Like `diff`, for any configuration. `secrets` are the places where the two have other secrets of the cluster. */
-  compare?(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
+  compare(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
   /** What a change does at the next boot of this Talos version. */
-  effects?(wanted: string, running: string, version: string): ConfigEffects;
+  effects(wanted: string, running: string, version: string): ConfigEffects;
   /** Whether a configuration seals the key of any volume to the TPM. */
-  sealsToTpm?(config: string): boolean;
+  sealsToTpm(config: string): boolean;
   /** What a configuration loses when STATE is wiped: its static addresses, and the volumes with a `lockToState` key. */
-  needsOfState?(config: string): { readonly addresses: readonly string[]; readonly volumes: readonly string[] };
+  needsOfState(config: string): { readonly addresses: readonly string[]; readonly volumes: readonly string[] };
   /** Hides the values of a configuration in a log line. */
-  redact?(message: string, config: string): string;
+  redact(message: string, config: string): string;
   /** A short hash of what a configuration means, whatever its comments and the order of its keys. */
-  fingerprint?(config: string): string;
+  fingerprint(config: string): string;
   /**
    * Returns a running configuration with the image of one Kubernetes component set to another version, and nothing else changed. Upgrade
    * the components in the order of `talosctl upgrade-k8s`. Returns `undefined` if there is nothing to change.
    */
   withKubernetes(running: string, component: KubernetesComponent, version: string): string | undefined;
   /** The same change as a patch for `talosctl patch machineconfig`. It names only the image. */
-  kubernetesPatch?(running: string, component: KubernetesComponent, version: string): string | undefined;
+  kubernetesPatch(running: string, component: KubernetesComponent, version: string): string | undefined;
   /** The version of a component that a running configuration names; `undefined` if it names none. */
   kubernetesVersion(running: string, component: KubernetesComponent): string | undefined;
   /** The image that a running configuration would name for a component in this version; `undefined` if the machine does not run it. */

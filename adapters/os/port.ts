@@ -11,7 +11,7 @@ export interface Os {
    */
   signsOfLife(machine: string, signal?: AbortSignal): Promise<SignOfLife[]>;
   /** Whether `signsOfLife` knows an address to check. Sends nothing. */
-  hasAddress?(machine: string): boolean;
+  hasAddress(machine: string): boolean;
   /** Tries a machine's `alive` once. Throws `LO_ALIVE` if it cannot be tried; that does not mean that the machine is silent. */
   probe(sign: string, signal?: AbortSignal): Promise<Probed>;
 }

@@ -67,49 +67,49 @@ export interface Talos {
   /** Changes at every kernel start, including kexec. Needs os:admin before 1.14. */
   bootId(signal?: AbortSignal): Promise<string>;
   /** An opaque value that changes at every boot, and that every role may read. Never compare it with a boot id. */
-  bootMarker?(signal?: AbortSignal): Promise<string>;
+  bootMarker(signal?: AbortSignal): Promise<string>;
   /** How long its kernel has run. Needs os:admin. */
-  uptimeMs?(signal?: AbortSignal): Promise<number>;
+  uptimeMs(signal?: AbortSignal): Promise<number>;
   /** The Image Factory schematic of the running image; `undefined` for an image that was not built by a factory. */
   schematic(signal?: AbortSignal): Promise<string | undefined>;
   /** System extensions of the running image. */
   extensions(signal?: AbortSignal): Promise<readonly Extension[]>;
   /** Needs os:admin. */
-  origin?(signal?: AbortSignal): Promise<TalosOrigin>;
+  origin(signal?: AbortSignal): Promise<TalosOrigin>;
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
-  services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
+  services(signal?: AbortSignal): Promise<readonly TalosService[]>;
   /** Needs no API server. Empty on a worker, and while the kubelet does not run. */
-  staticPods?(signal?: AbortSignal): Promise<readonly StaticPod[]>;
+  staticPods(signal?: AbortSignal): Promise<readonly StaticPod[]>;
   /** Whether the machine can connect to any API server, as its KubePrism last found; `undefined` if KubePrism is disabled. */
-  reachesApi?(signal?: AbortSignal): Promise<boolean | undefined>;
+  reachesApi(signal?: AbortSignal): Promise<boolean | undefined>;
   /** The end of the log of `<namespace>/<pod>:<container>`, or of `kubelet`. It may quote secrets. */
-  containerLog?(id: string, signal?: AbortSignal): Promise<readonly string[]>;
+  containerLog(id: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** Empty unless the stage is `booting`. A service that crashes or waits is in `services`. */
-  bootErrors?(signal?: AbortSignal): Promise<readonly BootError[]>;
+  bootErrors(signal?: AbortSignal): Promise<readonly BootError[]>;
   /** Talos needs a few seconds to apply a new configuration, so read this after the change has settled. */
-  unappliedSettings?(signal?: AbortSignal): Promise<UnappliedSettings>;
+  unappliedSettings(signal?: AbortSignal): Promise<UnappliedSettings>;
   /**
    * True in the first boot after an upgrade, until the machine is ready. If that boot fails, the old version boots again. From 1.13 on it
    * is false between the installation and the reboot: Talos does not show that a system is waiting.
    */
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   /** The last upgrade that was started in this boot; `undefined` before 1.13, and if Talos's log of 1 MiB has none. */
-  lastUpgrade?(signal?: AbortSignal): Promise<InstallerRun | undefined>;
+  lastUpgrade(signal?: AbortSignal): Promise<InstallerRun | undefined>;
   /** From 1.14 on an UnattendedInstallConfig installs while the stage is `booting`, and only this shows that it has not finished. */
-  unfinishedInstall?(signal?: AbortSignal): Promise<UnfinishedInstall | undefined>;
+  unfinishedInstall(signal?: AbortSignal): Promise<UnfinishedInstall | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
   /** Without attached volumes and USB disks. */
-  localDisks?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
+  localDisks(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
   /** Its physical Ethernet ports. */
-  links?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
+  links(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
   /** Its physical InfiniBand and RoCE ports. Needs os:admin if it has any. */
-  rdmaPorts?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
+  rdmaPorts(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
   /** The volumes as they are now, whatever the configuration requests. */
-  volumes?(signal?: AbortSignal): Promise<readonly TalosVolume[]>;
+  volumes(signal?: AbortSignal): Promise<readonly TalosVolume[]>;
   /** Of its physical network cards. */
-  macs?(signal?: AbortSignal): Promise<readonly string[]>;
+  macs(signal?: AbortSignal): Promise<readonly string[]>;
   pciDevices(signal?: AbortSignal): Promise<readonly PciDevice[]>;
   /** Number of NVIDIA display controllers on the PCI bus, with or without a driver. */
   nvidiaGpus(signal?: AbortSignal): Promise<number>;
@@ -132,10 +132,10 @@ export interface Talos {
   /** Kernel and Talos messages, one line each. `tail` skips the messages that already exist. */
   dmesg(options?: { follow?: boolean; tail?: boolean }, signal?: AbortSignal): AsyncIterable<string>;
   /** The last kernel lines of the boot before this one. Empty before Talos 1.12, which keeps none. */
-  previousKernelLog?(signal?: AbortSignal): Promise<readonly string[]>;
+  previousKernelLog(signal?: AbortSignal): Promise<readonly string[]>;
 
   /** Restarts the kubelet or an extension's service (`ext-…`), or starts it if it does not run. Talos refuses all others. */
-  restartService?(permit: Permit, id: string): Promise<TalosReceipt>;
+  restartService(permit: Permit, id: string): Promise<TalosReceipt>;
   /** `default` starts the new kernel by kexec, which skips firmware, boot override and netboot. `force` (1.12) skips the teardown. */
   reboot(permit: Permit, mode: RebootMode): Promise<TalosReceipt>;
   /** Cordons and drains first unless forced. The drain may hang when the Kubernetes API is down. */
@@ -147,9 +147,9 @@ export interface Talos {
    * The configuration that was last written to the disk in this boot, which is a secret; `undefined` if none was, and before Talos 1.10. It
    * differs from the running one while another is staged or on trial.
    */
-  storedConfiguration?(signal?: AbortSignal): Promise<string | undefined>;
+  storedConfiguration(signal?: AbortSignal): Promise<string | undefined>;
   /** Whether this machine would take a configuration as its own now. It changes nothing, and leaves the timer of a `try` running. */
-  dryRun?(config: string, signal?: AbortSignal): Promise<DryRun>;
+  dryRun(config: string, signal?: AbortSignal): Promise<DryRun>;
   /** What `applyConfiguration` would change. A dry run; unless its mode is `try`, Talos no longer reverts an earlier `try`. */
   diffConfiguration(config: string, mode: ApplyMode, signal?: AbortSignal): Promise<ConfigAnswer>;
   /**

@@ -12,13 +12,13 @@ export interface Scheduling {
    * Writes an Event on a pod, `namespace/name`, unless the pod is gone or has the Event with this `id` already. Returns false if the
    * account may not write it.
    */
-  tellPod?(name: string, event: { id: string; reason: string; message: string }, signal?: AbortSignal): Promise<boolean>;
+  tellPod(name: string, event: { id: string; reason: string; message: string }, signal?: AbortSignal): Promise<boolean>;
   /** Whether a device matches a CEL selector. A selector that cannot be evaluated matches no device. */
   selects(selector: string, device: Device): boolean;
   /** Reads what must outlive the machine's Node object: labels, annotations, taints and provider id. `undefined` if there is no Node. */
   saveNode(machine: string, signal?: AbortSignal): Promise<SavedNode | undefined>;
   /** The permissions that Lightsout lacks to drain and delete the machine's Node, each with the manifest that grants it. */
-  missingForRemoval?(machine: string, signal?: AbortSignal): Promise<readonly { readonly permission: string; readonly manifest: string }[]>;
+  missingForRemoval(machine: string, signal?: AbortSignal): Promise<readonly { readonly permission: string; readonly manifest: string }[]>;
   /** Deletes the Node if it is still the one that was saved. Idempotent. */
   deleteNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
   /**

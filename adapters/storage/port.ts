@@ -10,11 +10,11 @@ export interface Storage {
   /** The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. */
   nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
   /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
-  lostWithNode?(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
+  lostWithNode(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
   /** What the permanent loss of this Node does to the storage. Throws if that is unknown. */
-  removalEffects?(node: string, signal?: AbortSignal): Promise<readonly RemovalEffect[]>;
+  removalEffects(node: string, signal?: AbortSignal): Promise<readonly RemovalEffect[]>;
   /** The disks or OSDs of one Node, or of all; `undefined` if the configuration excludes this kind. Throws if they are unknown. */
-  devices?(kind: StorageKind, node: string | undefined, signal?: AbortSignal): Promise<readonly StorageDevice[] | undefined>;
+  devices(kind: StorageKind, node: string | undefined, signal?: AbortSignal): Promise<readonly StorageDevice[] | undefined>;
   /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */
   readonly hasGates: boolean;
   /** What the machine holds on those servers now, such as iSCSI sessions. Throws if one cannot be read, or the machine has no address. */

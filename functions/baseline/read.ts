@@ -33,7 +33,7 @@ export async function readProvided(
   node: NodeView,
   ports: BaselinePorts,
   signal: AbortSignal,
-  readStorage: ReadStorage = async (...request) => ports.storage.devices?.(...request),
+  readStorage: ReadStorage = async (...request) => ports.storage.devices(...request),
 ): Promise<Reading> {
   const machine = ports.inventory.machine(baseline.machine);
   const ofStorage = async (kind: StorageKind): Promise<Answer> => {
@@ -79,9 +79,9 @@ async function readDevices(talos: Talos | string, outer: AbortSignal): Promise<R
   if (typeof talos === "string") return { disks: talos, links: talos, rdma: talos };
   const signal = withTimeout(outer, timeoutMs);
   const [disks, links, rdma] = await Promise.all([
-    talos.localDisks?.(signal).catch(whyUnread),
-    talos.links?.(signal).catch(whyUnread),
-    talos.rdmaPorts?.(signal).catch(whyUnread),
+    talos.localDisks(signal).catch(whyUnread),
+    talos.links(signal).catch(whyUnread),
+    talos.rdmaPorts(signal).catch(whyUnread),
   ]);
   return { disks, links, rdma };
 }

@@ -43,7 +43,7 @@ export async function startCheck(
   // The id stays the same until a result is stored, so a restart or a second leader finds the same Job.
   const id = `idle ${machine} ${bootId} ${results.find((result) => result.name === name)?.at ?? 0}`;
   try {
-    await api.tryJob?.(machine, check, signal, { isPreemptible: true });
+    await api.tryJob(machine, check, signal, { isPreemptible: true });
     return { ...record, running: { ...running, job: await api.startJob(machine, check, id, signal, { isPreemptible: true }) } };
   } catch (error) {
     return withResult(record, { name, at: now, is: "not-started", seen: whyNotCreated(error) });

@@ -35,6 +35,7 @@ import type { ChildRuns } from "../fleet/child-runs.ts";
 import type { Drills } from "../fleet/drills.ts";
 import type { MachineRestrictions } from "../fleet/restrictions.ts";
 import { spareCapacity } from "../scaling/rules/placement.ts";
+import type { ExtendedPorts } from "./public-ports.ts";
 
 /** @deprecated Use `CloudEvent`. */
 export type StoredEventOf<Data = Json> = CloudEvent<Data>;
@@ -116,7 +117,9 @@ interface Standing {
   against(machine: string): Promise<string | undefined>;
 }
 
-interface OldCluster extends Cluster {
+type PublicCluster = ExtendedPorts["cluster"];
+
+interface OldCluster extends PublicCluster {
   /** @deprecated Whether the machine's pods fit on the other Nodes. Use `load`. */
   room(machine: string, signal?: AbortSignal): Promise<Room>;
 }
@@ -143,7 +146,7 @@ export interface OldPorts {
   /** @deprecated Use `restrictions.whyLeftAlone`. */
   readonly standing: Standing;
   readonly cluster: OldCluster;
-  readonly drills: Drills & OldDrills;
+  readonly drills: ExtendedPorts["drills"] & OldDrills;
   readonly power: OldPowers;
 }
 

@@ -1,7 +1,7 @@
 // Reads the components of Kubernetes on a machine. Talos answers even while the API server is down.
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { type Command, isOlder, minorOf, program, ifAnswered } from "#events";
+import { type Command, ifAnswered, isOlder, minorOf, program } from "#events";
 import type { Ports } from "../define.ts";
 import { hideArgumentValues } from "../rules/talos-health.ts";
 import { serverComponents } from "../upgrade/rules/kubernetes-path.ts";
@@ -29,7 +29,7 @@ const podOf = ({ node }: Machine, component: KubernetesComponent): string => `ku
 
 /** The static pods of a control plane. Empty if it runs none, as with k3s. Throws if neither Talos nor the cluster can tell. */
 export async function readServerComponents(machine: Machine, ports: ComponentPorts, signal: AbortSignal): Promise<ComponentState[]> {
-  const pods = await ifAnswered(() => ports.talos.of(machine.name).staticPods?.(signal), signal);
+  const pods = await ifAnswered(() => ports.talos.of(machine.name).staticPods(signal), signal);
   const fromTalos = serverComponents.flatMap((component): ComponentState | [] => {
     const pod = pods?.find(({ id }) => id === podOf(machine, component));
     return pod ? { ...pod, component } : [];
@@ -64,11 +64,11 @@ export async function explainFailure(
     return { error: undefined, rollback: undefined, showLog: program("kubectl", "-n", "kube-system", "logs", `${component}-${node}`) };
   const id = component === "kubelet" ? component : `${podOf(machine, component)}:${component}`;
   const [lines = [], rollback] = await Promise.all([
-    ifAnswered(() => ports.talos.of(name).containerLog?.(id, signal), signal),
+    ifAnswered(() => ports.talos.of(name).containerLog(id, signal), signal),
     ifAnswered(async () => {
       const running = await ports.talos.of(name).configuration(signal);
       const version = previousVersion(running, component, before, ports);
-      const patch = version && ports.configs.kubernetesPatch?.(running, component, version);
+      const patch = version && ports.configs.kubernetesPatch(running, component, version);
       if (!version || !patch) return undefined;
       return { version, command: talosctl(machine, "patch", "machineconfig", "--mode", "no-reboot", "--patch", patch) };
     }, signal),

@@ -41,7 +41,7 @@ export async function attempt(source: CrashSource, read: () => Promise<Omit<Find
 export async function readKernelLog({ outage, signal, since }: Inquiry, { talos }: CrashDevices): Promise<Omit<Finding, "source">> {
   const system = talos.of(outage.machine);
   const isSameBoot = outage.endBootId === outage.bootId;
-  const log = await (isSameBoot ? Array.fromAsync(system.dmesg({}, signal)) : system.previousKernelLog?.(signal));
+  const log = await (isSameBoot ? Array.fromAsync(system.dmesg({}, signal)) : system.previousKernelLog(signal));
   const lines = (log ?? []).map(plainLine);
   const isElsewhere = (line: string): boolean => {
     const at = timeOf(line);

@@ -38,7 +38,7 @@ export function dependenciesController(
   async function readCluster(signal: AbortSignal): Promise<typeof seen> {
     const picture = cluster.seen();
     const nodes = picture?.reachable ? picture.nodes : await cluster.nodes(signal);
-    return { nodes, services: (await cluster.services?.(signal)) ?? [] };
+    return { nodes, services: (await cluster.services(signal)) ?? [] };
   }
 
   async function faultsOf(dependency: Dependency): Promise<DependencyFault[]> {

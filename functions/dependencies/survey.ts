@@ -26,7 +26,7 @@ export async function surveyDependencies(
   const resolvers = (await resolver.servers()).map((host): Endpoint => ({ role: "resolver", host }));
   const machines = inventory.machines().map(({ address, name }) => ({ name, addresses: address ? resolver.known(address) : [] }));
   const controlPlane = inventory.machines().find(({ role }) => role === "control-plane");
-  const virtual = (controlPlane && (await configs.virtualAddresses?.(controlPlane.name))) ?? [];
+  const virtual = (controlPlane && (await configs.virtualAddresses(controlPlane.name))) ?? [];
   return findDependencies([...endpoints, ...resolvers], { ...seen, machines, virtual }, resolver.known);
 }
 

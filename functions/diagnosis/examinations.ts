@@ -1,4 +1,13 @@
-import { type ControllerContext, createPause, forEachConcurrently, gpuFaultsDismissed, hardwareRecord, isSameJson, type RuntimeContext, ifAnswered } from "#events";
+import {
+  type ControllerContext,
+  createPause,
+  forEachConcurrently,
+  gpuFaultsDismissed,
+  hardwareRecord,
+  ifAnswered,
+  isSameJson,
+  type RuntimeContext,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
@@ -83,7 +92,7 @@ export function createExaminations(options: ExaminationOptions) {
     const dismissals = lacksGpus ? await bus.since(gpuFaultsDismissed, machine.name, 0) : [];
     if (signal.aborted) return;
     const isDismissed = dismissals.some(({ received }) => received >= (health?.trouble?.downSince ?? Number.POSITIVE_INFINITY));
-    if (isDismissed) await ports.baselines?.forgetGpus(machine.name);
+    if (isDismissed) await ports.baselines.forgetGpus(machine.name);
     await notes.changeStored(machine.name, (stored) => {
       // The answers are of an outage or a boot that is over.
       if (health && (stored.trouble?.downSince !== health.trouble?.downSince || stored.boots?.at !== health.boots?.at)) return stored;

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
-import { compareIdentity, type Hardware, messageOf, ifAnswered } from "#events";
+import { compareIdentity, type Hardware, ifAnswered, messageOf } from "#events";
 import type { Ports } from "../define.ts";
 import { readTalosHealth } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
@@ -27,7 +27,10 @@ export async function examineOs(
 ): Promise<{ readonly os: OsReading; readonly bootId: string | undefined }> {
   const { name } = machine;
   const talos = ports.talos.absent ? undefined : await ifAnswered(async () => ports.talos.of(name));
-  const [presence, signs] = await Promise.all([ifAnswered(() => talos?.presence(signal), signal), ifAnswered(() => ports.os.signsOfLife(name, signal), signal)]);
+  const [presence, signs] = await Promise.all([
+    ifAnswered(() => talos?.presence(signal), signal),
+    ifAnswered(() => ports.os.signsOfLife(name, signal), signal),
+  ]);
   const isOurs = talos !== undefined && presence?.is === "ours";
   const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
   const isElsewhere = presence !== undefined && !presence.wrongDate && (!isOurs || isOther);
@@ -59,7 +62,7 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
     const mistake = misconfigurationOf(health);
     const needsChange = mistake !== undefined || isTalosSick(health);
     // The last change is only a hint, so a failure of the store must not discard what Talos has answered.
-    const lastChange = needsChange ? await ports.history.lastConfigChange?.(machine.name).catch(() => undefined) : undefined;
+    const lastChange = needsChange ? await ports.history.lastConfigChange(machine.name).catch(() => undefined) : undefined;
     return {
       ...noAnswers,
       ...health,

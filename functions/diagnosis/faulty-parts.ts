@@ -1,4 +1,18 @@
-import { acceptableProblems, bucketCopy, type DescribeFaults, type Fault, lightsout, listed, type PartKind, type Problem, partFaultsRecord, partKey, type RuntimeContext, type TrackedFault, plural } from "#events";
+import {
+  acceptableProblems,
+  bucketCopy,
+  type DescribeFaults,
+  type Fault,
+  lightsout,
+  listed,
+  type PartKind,
+  type Problem,
+  partFaultsRecord,
+  partKey,
+  plural,
+  type RuntimeContext,
+  type TrackedFault,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { partFaultText } from "./rules/diagnosis-evidence.ts";
 

@@ -1,4 +1,23 @@
-import { type Advice, afterRefusal, bucketCopy, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry, plural } from "#events";
+import {
+  type Advice,
+  afterRefusal,
+  bucketCopy,
+  byHand,
+  type Command,
+  endingText,
+  followRefusals,
+  isAsleep,
+  type LedgerEntry,
+  lightsout,
+  listed,
+  type Problem,
+  type ProblemSource,
+  plural,
+  type RunOutcome,
+  type RunSummary,
+  type RuntimeContext,
+  type StoredEntry,
+} from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
 import { upgradeObstacle } from "../upgrade/rules/upgrade-path.ts";
 import { findFailedRollouts } from "./failed-rollouts.ts";

@@ -34,7 +34,7 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
   const readReports = followReports(runtime);
   return async () => {
     const owned = inventory.machines().filter(({ name }) => !configs.followed?.has(name));
-    const versioned = owned.filter(({ name }) => configs.has(name) || configs.versions?.(name)?.version !== undefined);
+    const versioned = owned.filter(({ name }) => configs.has(name) || configs.versions(name)?.version !== undefined);
     if (versioned.length === 0) return { machines: [], openRuns: [] };
     const { nodes = [], reachable = false } = cluster.seen() ?? {};
     if (hasCluster && !reachable) return undefined;
@@ -48,7 +48,7 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
     // One without a declared image may run another system, and counts once its Talos was seen.
     const declaring = versioned.filter(({ name }) => configs.has(name) || talosRecord.in(noted, name)?.boot !== undefined);
     const names = declaring.map(({ name }) => name);
-    const digests = await configs.digests?.(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
+    const digests = await configs.digests(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
     const machines = await mapInSlices(runtime.clock, declaring, (machine): Surveyed => {
       const { name } = machine;
@@ -61,7 +61,7 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
         declared,
         seen,
         differences: differencesOf(declared, seen),
-        configuration: { declared: digests?.get(name), running: configuration },
+        configuration: { declared: digests.get(name), running: configuration },
         hasRolledBack: reports.rolledBack.get(name) === declared.version,
       };
     });

@@ -36,7 +36,7 @@ export interface ChildRuns {
    */
   agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
   /** Whether a run for this event is cancelled when its parent stops waiting for it. */
-  endsWithTimeout?(event: EventDefinition): boolean;
+  endsWithTimeout(event: EventDefinition): boolean;
   /** The guard that holds a run back now. */
   heldBy(run: string): Promise<string | undefined>;
   /** Whether it is this run's turn. A run keeps its turn until it has finished. */

@@ -14,7 +14,7 @@ export interface Drills {
   /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
   forgetOutlets(machine: string): Promise<void>;
   /** Records that the machine could not be forced off, which invalidates its drills. A machine without a drill gets `graceful` for that. */
-  failForceOff?(machine: string, graceful?: Omit<Drill, "at">): Promise<void>;
+  failForceOff(machine: string, graceful?: Omit<Drill, "at">): Promise<void>;
 }
 
 /** A drill without its proof of the outlets. */

@@ -3,9 +3,9 @@ import { type EventStore, isDistrusted, machineRecord, powerRecord, singleRecord
 /** What outlasts the run that has fenced a machine. */
 export interface Fences {
   /** Notes the boot that counts as ended, before the taint is set. */
-  noteFenced?(machine: string, fence: Fence): Promise<void>;
+  noteFenced(machine: string, fence: Fence): Promise<void>;
   /** Whether the machine's BMC has reported a false Off, so that its Off proves nothing now. */
-  distrusts?(machine: string, wasFoundOff: boolean): Promise<boolean>;
+  distrusts(machine: string, wasFoundOff: boolean): Promise<boolean>;
   /** Notes that Ceph may have blocklisted the machine just now. */
   noteBlocklisted(machine: string): Promise<void>;
   isBlocklisted(machine: string): Promise<boolean>;

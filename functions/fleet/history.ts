@@ -29,30 +29,30 @@ import { readLastConfigChange } from "./config-changes.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
-  /** Without it, every silent machine gets its whole patience. */
-  readonly evidence?: Evidence;
+  /** The signs that let a silent machine count as lost before its patience ends. */
+  readonly evidence: Evidence;
   /** Versions of Talos that the machine was upgraded to but did not come up with, the newest last. */
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number; readonly cause?: string | undefined }[]>;
   /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
-  unfinishedUpgrades?(machine: string, runs: readonly string[]): Promise<readonly string[]>;
+  unfinishedUpgrades(machine: string, runs: readonly string[]): Promise<readonly string[]>;
   /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
-  lastBuild?(machine: string): Promise<Build | undefined>;
+  lastBuild(machine: string): Promise<Build | undefined>;
   /** The version of Talos that it ran then. */
-  lastVersion?(machine: string): Promise<string | undefined>;
+  lastVersion(machine: string): Promise<string | undefined>;
   /** The machines with repeated unplanned outages. */
-  repeatOffenders?(): Promise<readonly string[]>;
+  repeatOffenders(): Promise<readonly string[]>;
   /** The last known change of the machine's configuration. */
-  lastConfigChange?(machine: string): Promise<ConfigChange | undefined>;
+  lastConfigChange(machine: string): Promise<ConfigChange | undefined>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
   cutAgo(machine: string): Promise<number | undefined>;
   /** The longest of the machine's recent cold boots, in milliseconds; 0 if none was measured. */
-  coldBootMs?(machine: string): Promise<number>;
+  coldBootMs(machine: string): Promise<number>;
   /** How long ago the event at this position was stored, in milliseconds; `undefined` if there is none. */
-  eventAgo?(position: number): Promise<number | undefined>;
+  eventAgo(position: number): Promise<number | undefined>;
   /** The last outage of the cluster's API that began after this event position. `until` is absent until an instance reports its end. */
-  lastApiOutage?(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
+  lastApiOutage(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
   /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
   now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
@@ -61,7 +61,7 @@ export interface History {
    * Of a machine with an open incident: its last sign of life before that was opened, and whether its Node had announced a shutdown. Times
    * are milliseconds since the epoch.
    */
-  silence?(
+  silence(
     machine: string,
   ): Promise<
     | { readonly since: number; readonly openedAt: number; readonly isAnnounced: boolean; readonly lastLease?: string | undefined }
@@ -73,7 +73,7 @@ export interface History {
    */
   repairs(machine: string): Promise<{ readonly done: number; readonly isSettled: boolean }>;
   /** Stores a new comparison of its firmware, from which the attention list is made. */
-  noteFirmware?(machine: Machine, comparison: Comparison): Promise<void>;
+  noteFirmware(machine: Machine, comparison: Comparison): Promise<void>;
   /** The machine's drift as last reported: empty if it is gone or was never reported. */
   drift(machine: string): Promise<readonly Drift[]>;
 }

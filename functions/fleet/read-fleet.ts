@@ -45,7 +45,7 @@ export interface ScalingSources {
     readonly policy: Policy;
     readonly scheduling: Scheduling;
     readonly supplies: readonly Supply[];
-    readonly history?: { readonly evidence?: Pick<Losses, "late"> | undefined };
+    readonly history?: { readonly evidence: Pick<Losses, "late"> };
   };
   readonly storm?: StormLimits;
   readonly stopFile: () => string | undefined;
@@ -85,7 +85,7 @@ async function readLosses({ ports, runtime: { picture }, storm }: ScalingSources
       holdsCovering(holds, machine).length > 0 || annotationText(settingsOf(machine, settings).nodeHold, now) !== undefined,
     storms: await createStorms(await picture.read()).all(),
     limits: storm,
-    late: ports.history?.evidence?.late,
+    late: ports.history?.evidence.late,
   };
 }
 

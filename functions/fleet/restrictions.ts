@@ -33,21 +33,18 @@ export interface MachineRestrictions {
   /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
   whyLeftAlone(machine: string, purpose?: { readonly isCorrection?: boolean | undefined }): Promise<string | undefined>;
   /** Ends a quarantine for a failed boot or check. Such a quarantine does not keep a corrected configuration from its machine. */
-  endCorrectableQuarantine?(machine: string): Promise<void>;
+  endCorrectableQuarantine(machine: string): Promise<void>;
   /** Ends the quarantine that this run has caused, and no other. */
-  endQuarantineOf?(machine: string, run: string): Promise<void>;
+  endQuarantineOf(machine: string, run: string): Promise<void>;
   /** Replaces the quarantine of a recovery that timed out by one that `lightsout check` ends. Any other quarantine stays. */
-  quarantineForCheck?(
-    machine: string,
-    failure: { readonly recovery: string; readonly run: string; readonly reason: string },
-  ): Promise<void>;
+  quarantineForCheck(machine: string, failure: { readonly recovery: string; readonly run: string; readonly reason: string }): Promise<void>;
   /** Stores how a check ended. Anything but a pass is reported as a problem. */
-  recordCheck?(machine: string, check: string, state: CheckState): Promise<void>;
-  readonly fences?: Fences;
-  readonly removals?: Removals;
-  readonly flashes?: Flashes;
+  recordCheck(machine: string, check: string, state: CheckState): Promise<void>;
+  readonly fences: Fences;
+  readonly removals: Removals;
+  readonly flashes: Flashes;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
-  readonly trials?: Trials;
+  readonly trials: Trials;
   /** Whether the machine is meant to be off or asleep. */
   isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
@@ -63,7 +60,7 @@ export interface MachineRestrictions {
   /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
   setRevival(machine: string, run: string | undefined): Promise<void>;
   /** The run that has asked the machine's BMC to restart within the last hour, or may have. */
-  recentBmcRestart?(machine: string): Promise<string | undefined>;
+  recentBmcRestart(machine: string): Promise<string | undefined>;
 }
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */

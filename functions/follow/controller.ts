@@ -101,7 +101,7 @@ async function inspect(
     isRunning = true;
     const [{ system, text }, stored, bootId, { ready, stage }] = await Promise.all([
       readRunning(machine, ports, signal),
-      os.storedConfiguration?.(signal),
+      os.storedConfiguration(signal),
       os.bootId(signal),
       os.status(signal),
     ]);
@@ -117,4 +117,4 @@ async function inspect(
 }
 
 const differ = (one: string, other: string, { configs }: Following): boolean =>
-  one !== other && (configs.fingerprint?.(one) ?? one) !== (configs.fingerprint?.(other) ?? other);
+  one !== other && configs.fingerprint(one) !== configs.fingerprint(other);

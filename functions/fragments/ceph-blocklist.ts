@@ -1,5 +1,5 @@
 import type { Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { cephBlocklistMs } from "../fleet/fences.ts";
 import { cephBlocklistStep } from "../rules/journals.ts";
 
@@ -7,11 +7,8 @@ import { cephBlocklistStep } from "../rules/journals.ts";
  * Waits until ceph-csi may take a fenced machine off Ceph's blocklist. Until then, new pods could not mount their volumes. The taint must
  * be gone already, because the plugin on the Node removes the entry.
  */
-export async function untilCephUnblocks(
-  machine: string,
-  step: Step,
-  ports: Pick<Ports, "cluster"> & Partial<Pick<Ports, "restrictions">>,
-): Promise<void> {
+export async function untilCephUnblocks(machine: string, step: Step, ports: Pick<PublicPorts, "cluster" | "restrictions">): Promise<void> {
+  // A site's function that calls a public fragment may lack the port.
   const fences = ports.restrictions?.fences;
   // Read outside a step, so that other uncordons record none. A replay may skip the wait: no later step depends on it.
   if (!fences || !(await fences.isBlocklisted(machine).catch(() => true))) return;

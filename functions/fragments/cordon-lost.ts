@@ -1,8 +1,8 @@
 import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { cordoning, uncordon } from "./service.ts";
 
-type CordonPorts = Pick<Ports, "inventory" | "cluster">;
+type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 
 /**
  * Cordons a machine that is about to be fenced, or continues without the cordon if the API rejects it. The pod of a dead admission webhook

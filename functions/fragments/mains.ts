@@ -10,7 +10,7 @@ import {
   TerminalError,
   withTimeout,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
 import { askBmc, outletIds, outletStates, requireOutlets, unprovenNow } from "../probes/mains.ts";
 import { cutQuestion } from "../rules/journals.ts";
@@ -22,7 +22,7 @@ import type { Adapt } from "./steps.ts";
 // A cut goes one way down: `cutMains` orders and checks it, outlets.ts switches, and probes/ reads.
 
 /** The ports that are needed to switch outlets off. */
-export type PowerCutPorts = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
+export type PowerCutPorts = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
 
 /** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
 const bmcDrainedMs = 30_000;

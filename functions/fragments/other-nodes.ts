@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { freezeRequested, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 
-type Watching = Pick<Ports, "inventory" | "cluster" | "restrictions">;
+type Watching = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 type Renewals = Readonly<Record<string, string>>;
 
 /** A node renews its lease every ten seconds. If it has not done so after this many checks, two seconds apart, it counts as silent. */

@@ -1,6 +1,6 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
@@ -8,7 +8,7 @@ import { type Adapt, onlyIf } from "./steps.ts";
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
 // acts follow that record: an outlet that was added meanwhile must not cut the machine a second time.
 
-type Feeding = Pick<Ports, "inventory" | "mains" | "power">;
+type Feeding = Pick<PublicPorts, "inventory" | "mains" | "power">;
 
 function outletOf(machine: string, name: string, { mains }: Feeding): Outlet {
   const found = mains.outlets(machine).find((one) => one.name === name);
@@ -53,7 +53,7 @@ const repeatOff = (machine: string, name: string, ports: Feeding): Act => ({
 });
 
 /** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
-function whileDown(machine: string, act: Act, ports: Pick<Ports, "inventory" | "os">): Act {
+function whileDown(machine: string, act: Act, ports: Pick<PublicPorts, "inventory" | "os">): Act {
   const before: Act["observe"] = async (signal) => ({ ...(await (act.before ?? act.observe)(signal)), isDown: true });
   return onlyIf((signal) => requireSilent(machine, ports, signal), { ...act, before });
 }
@@ -79,7 +79,7 @@ const isCalledOff = (code: ActOutcome["code"]): code is "restarted" | "not-neede
 export async function switchOutletsOff(
   machine: string,
   step: Step,
-  ports: Feeding & Pick<Ports, "os">,
+  ports: Feeding & Pick<PublicPorts, "os">,
   { each = (act) => act, first, isDown, performFirst }: HowToCut,
 ): Promise<ActOutcome> {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };

@@ -1,15 +1,14 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { TalosMachines } from "#adapters/os/port.ts";
 import { compareIdentity, DeviceError, explain, messageOf, type Step, TerminalError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { misconfigurationOf, type TalosHealth, talosFault } from "../rules/talos-health.ts";
 
 /** A site's own function has the Talos port only if it lists it in `uses`. */
-export type TalosHealthPorts = Pick<Ports, "inventory" | "cluster"> & Partial<Pick<Ports, "talos">>;
+export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Partial<Pick<PublicPorts, "talos">>;
 
 type Verdict = { readonly isBack: boolean; readonly seen: string };
 
@@ -20,7 +19,12 @@ export const hasTalosAccess = (ports: TalosHealthPorts): ports is Required<Talos
   ports.talos !== undefined && !ports.talos.absent;
 
 /** DHCP may have given the machine a new address, and its old address to another machine. */
-async function readAnywhere(machine: Machine, node: NodeView | undefined, all: TalosMachines, signal: AbortSignal): Promise<TalosHealth> {
+async function readAnywhere(
+  machine: Machine,
+  node: NodeView | undefined,
+  all: PublicPorts["talos"],
+  signal: AbortSignal,
+): Promise<TalosHealth> {
   const others = otherAddresses(machine, node) ?? [];
   const readAt = async (address: string | undefined): Promise<TalosHealth> => {
     const talos = all.of(machine.name, address);

@@ -1,6 +1,6 @@
 import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
 import { type MachineGpus, openFaults } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";
 import { hasFailedToStart } from "./rules/gpu-verdict.ts";
 
@@ -14,7 +14,7 @@ type Offering = NodeView & { readonly byDra?: true };
 /** A machine's Node. If no device plugin offers its GPUs, `gpus` counts the cards of the DRA driver. */
 export async function nodeWithGpus(
   machine: string,
-  { cluster, inventory }: Pick<Ports, "cluster" | "inventory">,
+  { cluster, inventory }: Pick<PublicPorts, "cluster" | "inventory">,
   signal: AbortSignal | undefined,
 ): Promise<Offering | undefined> {
   const node = await cluster.node(machine, signal);
@@ -24,7 +24,7 @@ export async function nodeWithGpus(
 }
 
 /** Whether a Node from `nodeWithGpus` is Ready and offers all GPUs of the machine. One that takes no GPU pods needs no GPUs. */
-export const isServing = (machine: string, node: NodeView | undefined, { inventory }: Pick<Ports, "inventory">): boolean =>
+export const isServing = (machine: string, node: NodeView | undefined, { inventory }: Pick<PublicPorts, "inventory">): boolean =>
   node?.ready === "true" && (keepsGpuPodsOff(node) || node.gpus.allocatable >= inventory.machine(machine).gpus);
 
 /** How many GPUs a Node should offer, if it offers fewer. One that offers none may hand them out in another way. */

@@ -1,6 +1,21 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
-import { type ActIntent, type ActVerb, answerOrReason, commandText, type Entry, firmwareUpdateRequested, type GuardSources, hasActed, isEventOf, lightsout, powerOffRequested, powerRecord, switchesOff, ifAnswered, withDeadline } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  commandText,
+  type Entry,
+  firmwareUpdateRequested,
+  type GuardSources,
+  hasActed,
+  ifAnswered,
+  isEventOf,
+  lightsout,
+  powerOffRequested,
+  powerRecord,
+  switchesOff,
+  withDeadline,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";

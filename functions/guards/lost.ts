@@ -50,7 +50,7 @@ export function lostGuard(
     async check(intent) {
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this action does not require an unresponsive machine");
-      if (!isOrderedRecovery(intent) && isOnTrial(await ports.restrictions.trials?.of(intent.machine), ports.history.now()))
+      if (!isOrderedRecovery(intent) && isOnTrial(await ports.restrictions.trials.of(intent.machine), ports.history.now()))
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";

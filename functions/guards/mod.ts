@@ -120,7 +120,7 @@ export function createGuards(
       // Use the Nodes that the watch has seen, because listing thousands of them would take seconds.
       nodes: async () => {
         const seen = ports.cluster.seen();
-        return seen?.reachable ? withLateAsUnknown(seen.nodes, ports.history.evidence?.late) : ports.cluster.nodes();
+        return seen?.reachable ? withLateAsUnknown(seen.nodes, ports.history.evidence.late) : ports.cluster.nodes();
       },
       storms: () => createStorms(runtime.store).all(),
       sources,

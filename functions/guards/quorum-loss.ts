@@ -78,7 +78,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (own) return refuse(`run ${own.run} has already switched its power, and it has not served since. Check its console`);
     const incident = await incidents.of(machine);
     if (incident?.state === "open" && incident.ended) return refuse(`an operator stopped its recovery (${incident.ended.why})`);
-    if (isOnTrial(await ports.restrictions.trials?.of(machine), clock.now()))
+    if (isOnTrial(await ports.restrictions.trials.of(machine), clock.now()))
       return wait("a configuration is on trial, and the machine may return when Talos reverts it");
     const hindrance = hindranceOfActivity(await answerOrReason(() => ports.power.of(machine).activity()));
     return hindrance && wait(hindrance.why);

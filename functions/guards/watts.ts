@@ -1,4 +1,20 @@
-import { type ActIntent, type ActVerb, bucketCopy, cached, createRecords, filterAsync, lastAct, type PowerSeen, powerRecord, type RuntimeContext, switchesOff, switchesOn, type Watts, wattsKey, oneAtATime } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  bucketCopy,
+  cached,
+  createRecords,
+  filterAsync,
+  lastAct,
+  oneAtATime,
+  type PowerSeen,
+  powerRecord,
+  type RuntimeContext,
+  switchesOff,
+  switchesOn,
+  type Watts,
+  wattsKey,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isPreflight, wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";

@@ -7,8 +7,8 @@ type Sources = Pick<Ports, "configs" | "inventory" | "kubeconfig">;
 /** Whether the cluster has yet to be created: it has no kubeconfig, no Node was ever seen healthy, and a control plane can be installed. */
 export async function awaitsBootstrap({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">, ports: Sources): Promise<boolean> {
   const { configs, kubeconfig } = ports;
-  if (!kubeconfig.isMissing?.()) return false;
-  if (!controlPlanesOf(ports).some((name) => configs.has(name) || configs.versions?.(name)?.version !== undefined)) return false;
+  if (!kubeconfig.isMissing()) return false;
+  if (!controlPlanesOf(ports).some((name) => configs.has(name) || configs.versions(name)?.version !== undefined)) return false;
   return (await createSeenHealthy(await picture.read(), clock).all()).size === 0;
 }
 

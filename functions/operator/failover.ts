@@ -18,7 +18,7 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
   const { bmc, cutRestarting, mains, name, offFor } = machine;
   const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
   if (ports.cluster.absent || !(bmcProves || (mains && !lacksMeter(machine)))) return undefined;
-  const record = (await ports.history.evidence?.of(name)) ?? {};
+  const record = (await ports.history.evidence.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
   // Probing begins when the lease is late, and a restart could have hidden in a longer time than this.

@@ -1,5 +1,5 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
-import { humanDuration, counted } from "#events";
+import { counted, humanDuration } from "#events";
 import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../upgrade/rules/rollout-plan.ts";
 
 /** What is known of a machine whose turn has come. */

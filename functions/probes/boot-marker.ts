@@ -7,7 +7,7 @@ export const isForbidden = (error: unknown): boolean => error instanceof DeviceE
 /** Identifies a machine's boot for roles that may not read its boot id; `null` if Talos does not answer. */
 export async function readBootMarker(machine: string, { talos }: Pick<Ports, "talos">, signal: AbortSignal): Promise<string | null> {
   try {
-    return (await talos.of(machine).bootMarker?.(signal)) ?? null;
+    return await talos.of(machine).bootMarker(signal);
   } catch (error) {
     if (error instanceof LightsoutError) return null;
     throw error;

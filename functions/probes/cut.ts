@@ -1,19 +1,23 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { explain, RefusedError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
 
 // What is read before and after a cut, to tell whether it has hit this machine and no other.
 
-type Looking = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster">;
+type Looking = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "os" | "cluster">;
 
 /** The meter of an outlet that is off shows less than this. */
 const leakWatts = 1;
 const clusterMs = 5000;
 
 /** The other nodes that are Ready now. */
-export async function servingNodes(machine: string, ports: Pick<Ports, "inventory" | "cluster">, signal: AbortSignal): Promise<string[]> {
+export async function servingNodes(
+  machine: string,
+  ports: Pick<PublicPorts, "inventory" | "cluster">,
+  signal: AbortSignal,
+): Promise<string[]> {
   const own = ports.inventory.machine(machine).node;
   const nodes = await ports.cluster.nodes(signal);
   return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
@@ -33,7 +37,7 @@ export async function lookBeforeCut(machine: string, ports: Looking, signal: Abo
 }
 
 /** Throws if something on a machine that was shut down answers. */
-export async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
+export async function requireSilent(machine: string, ports: Pick<PublicPorts, "inventory" | "os">, signal: AbortSignal): Promise<void> {
   const life = await whatAnswersOn(machine, ports, signal);
   if (life !== undefined) throw new RefusedError(`${machine} has started in the meantime (its ${life} responds), so its outlets stay on`);
 }

@@ -1,11 +1,11 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { answerOrReason, DeviceError, milliseconds } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { isStale, type Verdict } from "../recovery/rules/evidence.ts";
 import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
 
 /** The ports that are used to find out whether a machine is lost. */
-export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os"> & Partial<Pick<Ports, "history">>;
+export type ProbePorts = Pick<PublicPorts, "inventory" | "power" | "cluster" | "os"> & Partial<Pick<PublicPorts, "history">>;
 
 /**
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
@@ -84,5 +84,5 @@ export const nobodyToAsk = (machine: string): DeviceError =>
   });
 
 /** How long a boot may take before it counts as overdue: `max(5 m, 1.5 × its boot time)`. */
-export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
+export const bootTimeout = (machine: string, ports: Pick<PublicPorts, "inventory">): `${number}s` =>
   `${Math.ceil(Math.max(300_000, 1.5 * milliseconds(ports.inventory.machine(machine).bootTime)) / 1000)}s`;

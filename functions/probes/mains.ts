@@ -1,17 +1,17 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { answerOrReason, RefusedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { PublicPorts } from "../define.ts";
 import { type OutletIds, whyUnproven } from "../rules/mains.ts";
 
 /** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */
-export async function outletIds(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal): Promise<OutletIds> {
+export async function outletIds(machine: string, { mains }: Pick<PublicPorts, "mains">, signal?: AbortSignal): Promise<OutletIds> {
   const idOf = async ({ deviceId, name }: Outlet) => [name, (await deviceId(signal).catch(() => undefined)) ?? null] as const;
   return Object.fromEntries(await Promise.all(mains.outlets(machine).map(idOf)));
 }
 
 /** The state of each outlet of a machine. One that does not answer is `unknown`, with the error. */
-export function outletStates(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal) {
+export function outletStates(machine: string, { mains }: Pick<PublicPorts, "mains">, signal?: AbortSignal) {
   const stateOf = async (outlet: Outlet): Promise<PowerStatus & { readonly name: string }> => {
     const status = await answerOrReason(() => outlet.state(signal));
     return { name: outlet.name, ...(typeof status === "string" ? { state: "unknown", raw: status } : status) };
@@ -20,30 +20,30 @@ export function outletStates(machine: string, { mains }: Pick<Ports, "mains">, s
 }
 
 /** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
-export async function requireOutlets(machine: string, { mains }: Pick<Ports, "mains">, signal: AbortSignal): Promise<void> {
+export async function requireOutlets(machine: string, { mains }: Pick<PublicPorts, "mains">, signal: AbortSignal): Promise<void> {
   await Promise.all(mains.outlets(machine).map((outlet) => outlet.state(signal)));
 }
 
 /** Whether the machine has outlets, and all of them read off. */
-export async function hasNoMains(machine: string, ports: Pick<Ports, "mains">, signal?: AbortSignal): Promise<boolean> {
+export async function hasNoMains(machine: string, ports: Pick<PublicPorts, "mains">, signal?: AbortSignal): Promise<boolean> {
   const states = await outletStates(machine, ports, signal);
   return states.length > 0 && states.every(({ state }) => state === "off");
 }
 
 /** Like `whyUnproven`, with the machine's drill and the devices that answer now. */
-export const unprovenNow = async (machine: string, ports: Pick<Ports, "drills" | "inventory" | "mains">, signal?: AbortSignal) =>
+export const unprovenNow = async (machine: string, ports: Pick<PublicPorts, "drills" | "inventory" | "mains">, signal?: AbortSignal) =>
   whyUnproven(ports.inventory.machine(machine), await ports.drills.of(machine), await outletIds(machine, ports, signal));
 
 /** What the BMC itself reports, or why it does not answer. Outlets and attestations are not consulted. */
-export const askBmc = (machine: string, { power }: Pick<Ports, "power">, signal?: AbortSignal): Promise<PowerStatus | string> =>
+export const askBmc = (machine: string, { power }: Pick<PublicPorts, "power">, signal?: AbortSignal): Promise<PowerStatus | string> =>
   answerOrReason(() => power.of(machine, "bmc-only").state(signal));
 
 /** Whether the machine's BMC itself answers. */
-export const bmcAnswers = async (machine: string, ports: Pick<Ports, "power">, signal?: AbortSignal): Promise<boolean> =>
+export const bmcAnswers = async (machine: string, ports: Pick<PublicPorts, "power">, signal?: AbortSignal): Promise<boolean> =>
   typeof (await askBmc(machine, ports, signal)) !== "string";
 
 /** What answers on the machine: its kubelet, its Talos, or the sign of life that its owner has named. */
-export async function whatAnswersOn(machine: string, { inventory, os }: Pick<Ports, "inventory" | "os">, signal?: AbortSignal) {
+export async function whatAnswersOn(machine: string, { inventory, os }: Pick<PublicPorts, "inventory" | "os">, signal?: AbortSignal) {
   const { alive } = inventory.machine(machine);
   const [signs, own] = await Promise.all([os.signsOfLife(machine, signal), alive === undefined ? undefined : os.probe(alive, signal)]);
   return signs.find(({ answered }) => answered)?.service ?? (own?.answered ? alive : undefined);

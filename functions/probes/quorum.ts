@@ -54,7 +54,7 @@ export async function askWorkers({ inventory, talos }: QuorumPorts): Promise<Rec
   const soon = withTimeout(undefined, askMs);
   const workers = talos.absent ? [] : inventory.machines().filter(({ role }) => role === "worker");
   const sample = workers.filter((_, index) => index % Math.ceil(workers.length / mostWorkers) === 0).map(({ name }) => name);
-  const answers = await Promise.all(sample.map((name) => ifAnswered(() => talos.of(name).reachesApi?.(soon), soon)));
+  const answers = await Promise.all(sample.map((name) => ifAnswered(() => talos.of(name).reachesApi(soon), soon)));
   const saying = (answer: boolean): string[] => sample.filter((_, index) => answers[index] === answer);
   return { withApi: saying(true), withoutApi: saying(false) };
 }

@@ -12,7 +12,7 @@ const sameMomentMs = 10_000;
  */
 export const createRestartedWithin =
   (
-    ports: Witnesses & Pick<Ports, "history">,
+    ports: Omit<Witnesses, "talos"> & Pick<Ports, "history" | "talos">,
     lastReadyAt: (machine: string) => Promise<number | undefined>,
   ): NonNullable<Guard["restartedWithin"]> =>
   async (machine, ms, signal) => {

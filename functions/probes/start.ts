@@ -1,10 +1,10 @@
-import { withTimeout, ifAnswered, raceAbort } from "#events";
-import type { Ports } from "../define.ts";
+import { ifAnswered, raceAbort, withTimeout } from "#events";
+import type { Ports, PublicPorts } from "../define.ts";
 import { whatAnswersOn } from "./mains.ts";
 
 // What can show that a machine has started since an earlier look. Any source may be missing or silent, which costs only its reading.
 
-export type Witnesses = Pick<Ports, "inventory" | "cluster" | "os" | "power" | "talos">;
+export type Witnesses = Pick<PublicPorts, "inventory" | "cluster" | "os" | "power" | "talos">;
 
 /** What the BMC or the outlets say. `lastReset` changes with every start through the firmware, where the BMC has it. */
 export type ByPower = { readonly state: string | null; readonly lastReset: string | null };
@@ -33,7 +33,7 @@ async function orNull<Value>(read: () => Promise<Value | undefined>, soon: Abort
 }
 
 /** Reads every source that can later show a start. */
-export async function lookAtBoot(machine: string, ports: Witnesses & Pick<Ports, "history">, signal: AbortSignal): Promise<BootSeen> {
+export async function lookAtBoot(machine: string, ports: Witnesses & Pick<PublicPorts, "history">, signal: AbortSignal): Promise<BootSeen> {
   const soon = withTimeout(signal, lookMs);
   const ofNode = orNull(async () => (await ports.cluster.node(machine, soon))?.bootID, soon);
   const unlessKnown = async () =>
@@ -54,9 +54,9 @@ export async function askPower(machine: string, { power }: Witnesses, signal: Ab
 }
 
 /** How long the machine's kernel has run; `null` if it does not say. */
-export function askUptimeMs(machine: string, { talos }: Witnesses, signal: AbortSignal): Promise<number | null> {
+export function askUptimeMs(machine: string, { talos }: Pick<Ports, "talos">, signal: AbortSignal): Promise<number | null> {
   const soon = withTimeout(signal, lookMs);
-  return orNull(async () => await talos.of(machine).uptimeMs?.(soon), soon);
+  return orNull(async () => await talos.of(machine).uptimeMs(soon), soon);
 }
 
 export async function askOs(machine: string, ports: Witnesses, signal: AbortSignal, soon = withTimeout(signal, lookMs)): Promise<ByOs> {

@@ -1,7 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Talos, TalosService } from "#adapters/os/port.ts";
+import type { TalosService } from "#adapters/os/port.ts";
 import { withTimeout } from "#events";
+import type { PublicTalos } from "../compat/public-ports.ts";
 import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth } from "../rules/talos-health.ts";
 
 /** Talos does not answer for an etcd that is down, and the probe of a waiting run has five seconds in all. */
@@ -18,7 +19,7 @@ const isUnwell = (service: TalosService): boolean =>
 export const runsOtherOs = (node: NodeView | undefined): boolean => Boolean(node?.osImage && !node.osImage.startsWith("Talos"));
 
 /** Reads the stage, the services, the errors of an unfinished boot, and a control plane's etcd member. Throws if the stage is unreadable. */
-export async function readTalosHealth(talos: Talos, role: Machine["role"], signal: AbortSignal | undefined): Promise<TalosHealth> {
+export async function readTalosHealth(talos: PublicTalos, role: Machine["role"], signal: AbortSignal | undefined): Promise<TalosHealth> {
   const status = await talos.status(signal);
   const isBooting = status.stage === "booting";
   const expectsEtcd = role === "control-plane" && isStarted({ status });

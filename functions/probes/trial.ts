@@ -8,13 +8,13 @@ import type { Trial } from "../fleet/trials.ts";
 export async function unstoredTrial(
   machine: string,
   running: string,
-  { configs, restrictions, talos }: Pick<Ports, "configs" | "talos"> & Partial<Pick<Ports, "restrictions">>,
+  { configs, restrictions, talos }: Pick<Ports, "configs" | "talos" | "restrictions">,
   signal: AbortSignal,
 ): Promise<Trial | undefined> {
-  const trial = await restrictions?.trials?.of(machine);
-  if (!trial || configs.fingerprint?.(running) !== trial.to) return undefined;
-  const [bootId, stored] = await Promise.all([talos.of(machine).bootId(signal), talos.of(machine).storedConfiguration?.(signal)]);
-  const isStored = stored !== undefined && configs.fingerprint?.(stored) === trial.to;
+  const trial = await restrictions.trials.of(machine);
+  if (!trial || configs.fingerprint(running) !== trial.to) return undefined;
+  const [bootId, stored] = await Promise.all([talos.of(machine).bootId(signal), talos.of(machine).storedConfiguration(signal)]);
+  const isStored = stored !== undefined && configs.fingerprint(stored) === trial.to;
   return bootId === trial.bootId && !isStored ? trial : undefined;
 }
 

@@ -52,7 +52,7 @@ export function accessController(
 
 async function checkKubernetes({ cluster }: AccessPorts, host: string, signal: AbortSignal): Promise<Problem[]> {
   // An API that does not answer has its own problem.
-  const failure = await cluster.checkAccess?.(signal).catch(ignoreDeviceFailure);
+  const failure = await cluster.checkAccess(signal).catch(ignoreDeviceFailure);
   if (!failure) return [];
   const { blocksRecovery, cause, why } = failure;
   const common = { kind: cause, subject: host, severity: blocksRecovery ? "urgent" : "normal", why, machines: [] } as const;

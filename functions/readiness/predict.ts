@@ -119,7 +119,7 @@ function occupiedBy({ incident, machine, now, run }: MachineFacts, seen: Stored[
 function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stored["seen"]): Obstacle | undefined {
   const { health, machine, node, run } = facts;
   const ofDiagnosis = health?.trouble && hindranceOfDiagnosis(statusOf(facts).diagnosis);
-  const unmet = ports.os.hasAddress?.(machine.name) === false ? withoutAddress : ofDiagnosis;
+  const unmet = ports.os.hasAddress(machine.name) === false ? withoutAddress : ofDiagnosis;
   if (unmet) return { says: "wait", key: unmet.code, reason: unmet.why };
   if (node?.ready === "true" || healthyRecord.in(seen, machine.name)) return undefined;
   // A run that installs the machine has its own timeout.

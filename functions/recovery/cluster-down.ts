@@ -1,4 +1,14 @@
-import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext, plural } from "#events";
+import {
+  createSeenHealthy,
+  type LedgerEntry,
+  lightsout,
+  listed,
+  type Place,
+  type Problem,
+  patienceMs,
+  plural,
+  type RuntimeContext,
+} from "#events";
 import { quorumLoss } from "../control-plane/etcd-problems.ts";
 import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-plane/records.ts";
 

@@ -1,5 +1,5 @@
 import type { NodeView, Picture } from "#adapters/cluster/port.ts";
-import { canonical, type Settings, oneAtATime } from "#events";
+import { canonical, oneAtATime, type Settings } from "#events";
 
 /** Saves the holds that people set on Nodes, so that they are known while the cluster does not answer. */
 export function createHeldNodes(settings: Settings): (picture: Picture) => Promise<void> | undefined {

@@ -84,7 +84,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     const { machine, oldEtcd, want } = entry;
     if (want === "off" || oldEtcd) return "it is meant to be off";
     if (setBy(entry, "half-installed")) return "it is only partly installed";
-    const flash = await ports.restrictions.flashes?.of(machine);
+    const flash = await ports.restrictions.flashes.of(machine);
     if (setBy(entry, "pending-upgrade") ?? flash?.running ?? flash?.boot) return "it has an unfinished update";
     const cordoning = await ended(machine, setBy(entry, "cordon"));
     if (cordoning && !cordoning.isRecovery) return `${cordoning.function} has cordoned it`;
@@ -152,7 +152,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
       reason = `it is back after its recovery timed out, ${why === undefined ? "and is being verified" : `but ${why}`}`;
     }
     if (!quarantine || reason === quarantine.reason) return true;
-    if (hasOutlivedFence(run, node)) await ports.history.evidence?.disprove(machine);
+    if (hasOutlivedFence(run, node)) await ports.history.evidence.disprove(machine);
     await ledger.change(machine, (now) => (now.quarantine?.run === run.run ? { ...now, quarantine: { ...now.quarantine, reason } } : now));
     return true;
   };

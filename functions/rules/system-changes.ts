@@ -1,6 +1,6 @@
 import type { Stated } from "#adapters/machineconfig/port.ts";
 import type { Build } from "#adapters/os/port.ts";
-import { factoryInstallerIn, isStockInstaller, publicFactory, repositoryOf, plural } from "#events";
+import { factoryInstallerIn, isStockInstaller, plural, publicFactory, repositoryOf } from "#events";
 
 /** What a machine should run. */
 export type SystemTarget = {

@@ -38,13 +38,12 @@ export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "
   const tell = async ({ message, pod, run }: Notice): Promise<void> => {
     if (refusedAt.has(namespaceOf(pod))) return;
     const event = { id: run, reason: "MachineWaking", message };
-    if (await scheduling.tellPod?.(pod, event, AbortSignal.timeout(timeoutMs)))
-      told.set(run, (told.get(run) ?? new Set<string>()).add(pod));
+    if (await scheduling.tellPod(pod, event, AbortSignal.timeout(timeoutMs))) told.set(run, (told.get(run) ?? new Set<string>()).add(pod));
     else refusedAt.set(namespaceOf(pod), clock.mono());
   };
 
   return (fleet: Fleet, plan: Plan): void => {
-    if (isBusy || !scheduling.tellPod) return;
+    if (isBusy) return;
     for (const run of told.keys()) if (!fleet.open.has(run)) told.delete(run);
     for (const [namespace, at] of refusedAt) if (clock.mono() - at >= refusedMs) refusedAt.delete(namespace);
     isBusy = true;

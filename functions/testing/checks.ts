@@ -16,6 +16,7 @@ export function createFakeChecks(api: FakeApi, clock: Clock, of: (name: string, 
     return box;
   };
   return {
+    hasClaims: () => false,
     async tryJob(machine) {
       admit(machine);
     },

@@ -144,6 +144,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       machine.node.taintedAt = clock.mono();
       return "set";
     },
+    isFencedByCeph: async () => false,
+    services: async () => [],
+    checkAccess: async () => undefined,
     async removeTerminatingPods(name, proof) {
       const machine = of(name, "remove terminating pods");
       const marked = machine.pods.filter((pod) => isEvictedByTaint(machine, pod));

@@ -10,9 +10,12 @@ import type {
   Target,
 } from "#adapters/machineconfig/port.ts";
 import { factoryInstaller, LightsoutError, memoize, present, publicFactory, versionPlaceholder } from "#events";
+import type { PublicPorts } from "../define.ts";
+
+type PublicConfigs = PublicPorts["configs"];
 
 /** The declared configurations of the fake world. Everything may be changed at any time. */
-export interface FakeConfigs extends MachineConfigs {
+export interface FakeConfigs extends PublicConfigs {
   /** Changes what is declared for a machine; fields that are not given stay. `undefined` removes the declaration. */
   declare(machine: string, change: { readonly [Part in keyof Declaration]?: Declaration[Part] | undefined } | undefined): void;
   /** The problems that `problems` reports, by machine. */
@@ -63,7 +66,9 @@ export function lineOf(text: string | undefined, key: string): string | undefine
 }
 
 /** A fake configuration is a few lines of `key: value`: the machine, its disk, the installer and the components of Kubernetes. */
-export function createFakeConfigs(machines: readonly { readonly name: string; readonly role: "worker" | "control-plane" }[]): FakeConfigs {
+export function createFakeConfigs(
+  machines: readonly { readonly name: string; readonly role: "worker" | "control-plane" }[],
+): FakeConfigs & MachineConfigs {
   const declarations = new Map<string, Declaration>(
     machines.map(({ name }) => [
       name,
@@ -122,7 +127,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     };
   });
 
-  const configs: FakeConfigs = {
+  const configs: FakeConfigs & MachineConfigs = {
     wrong: new Map(),
     mistaken: new Set(),
     differs: new Map(),
@@ -151,6 +156,11 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     declared: (machine) => declaredOf(of(machine)),
     digests: async (names) => new Map(names.map((name) => [name, JSON.stringify([configs.patches.get(name), configs.differs.get(name)])])),
     has: (machine) => declarations.has(machine),
+    versions: () => undefined,
+    undeclared: (machine) => (of(machine).disk ? [] : ["disk"]),
+    duplicates: async () => new Map(),
+    virtualAddresses: async () => [],
+    redact: (message) => message,
     async render(machine, options) {
       const { labels, taints } = of(machine);
       return { text: text(machine, options), viaKubernetes: { labels, taints } };

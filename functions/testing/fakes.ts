@@ -172,6 +172,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     patience: () => patience,
   };
   const os: Os = {
+    hasAddress: () => true,
     async probe(sign) {
       const answered = machines.some((machine) => machine.facts.alive === sign && machine.up());
       return { answered, seen: answered ? "connected" : "no answer in 3s" };
@@ -206,7 +207,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const cni = createFakeCni(() => {
     api.hasCni = true;
   });
-  const restrictions = createFakeRestrictions();
+  const restrictions = createFakeRestrictions(clock, inventory);
   const history = createFakeHistory(clock);
   const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
   const cluster = createFakeCluster({ clock, site, machines, api });

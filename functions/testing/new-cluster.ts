@@ -1,9 +1,12 @@
 import type { Kubeconfig } from "#adapters/cluster/port.ts";
 import type { Cni } from "#adapters/cni/port.ts";
 import { LightsoutError } from "#events";
+import type { PublicPorts } from "../define.ts";
+
+type PublicKubeconfig = PublicPorts["kubeconfig"];
 
 /** The kubeconfig of the fake cluster. */
-export interface FakeKubeconfig extends Kubeconfig {
+export interface FakeKubeconfig extends PublicKubeconfig {
   /** Every kubeconfig that was kept, oldest first. */
   readonly texts: string[];
   /** If set, keeping a kubeconfig fails with this message. */
@@ -11,8 +14,8 @@ export interface FakeKubeconfig extends Kubeconfig {
 }
 
 /** @param isNew the cluster has not been created, so there is no kubeconfig until one is kept */
-export function createFakeKubeconfig(isNew = false): FakeKubeconfig {
-  const kubeconfig: FakeKubeconfig = {
+export function createFakeKubeconfig(isNew = false): FakeKubeconfig & Kubeconfig {
+  const kubeconfig: FakeKubeconfig & Kubeconfig = {
     texts: [],
     fails: undefined,
     where: () => "/lightsout/kubeconfig",

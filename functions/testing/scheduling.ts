@@ -98,6 +98,8 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
   };
 
   const scheduling: Scheduling = {
+    tellPod: async () => false,
+    missingForRemoval: async () => [],
     async watch(onChange) {
       look();
       const tell = () => onChange();

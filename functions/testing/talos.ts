@@ -68,6 +68,8 @@ export function createFakeTalos(context: TalosContext): Talos {
         return present({ platform, secureBoot, factory: schematic && factory, installer: lineOf(system.configuration, "installer") });
       }),
     status: () => read("status", status),
+    unfinishedInstall: async () => undefined,
+    macs: async () => [],
     services: () => read("services", () => servicesOf(machine)),
     reachesApi: () =>
       read("KubePrism status", () => {

@@ -28,7 +28,7 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
     const running = (await request.firmware.running(signal))[image.component];
     return running === to ? undefined : `the ${update.name} version is ${running ?? notReported}, not ${to}`;
   };
-  const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes?.finish(machine, run.self.run));
+  const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes.finish(machine, run.self.run));
 
   let down = needsHostOff && (await powerDown(machine, step, ports));
   await send(name, upload(update, request), { isUnchanged: update === change.updates[0], down }, run, ports);

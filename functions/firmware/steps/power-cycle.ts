@@ -36,10 +36,10 @@ export async function bootToApply(
 ): Promise<void> {
   const { flashes } = ports.restrictions;
   await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
-  await step.run("protect the boot", () => flashes?.startBoot(machine, { name, run: step.self.run, ...(bootId && { bootId }) }));
+  await step.run("protect the boot", () => flashes.startBoot(machine, { name, run: step.self.run, ...(bootId && { bootId }) }));
   await switchOn(machine, step, ports);
   await proveReturned(machine, step, ports, bootId, system);
-  await step.run("record the end of the boot", () => flashes?.change(machine, (record) => ({ ...record, boot: undefined })));
+  await step.run("record the end of the boot", () => flashes.change(machine, (record) => ({ ...record, boot: undefined })));
 }
 
 /** Powers a machine on that was shut down for a change that did not happen. */

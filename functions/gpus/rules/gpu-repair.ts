@@ -1,5 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate, counted } from "#events";
+import { counted, faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
 import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import type { Policy } from "../../rules/policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
@@ -88,10 +88,10 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   const card = record.gpus.find(({ address }) => address === fault.gpu);
   if (!card || !lemon) return undefined;
   const { count, windowMs } = parseRate(lemon);
-  const counted = faultsOfGpu(record, card).filter((one) => one.openedAt > now - windowMs && isSerious(one) && !excused.has(one.id));
+  const recent = faultsOfGpu(record, card).filter((one) => one.openedAt > now - windowMs && isSerious(one) && !excused.has(one.id));
   // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
-  const { size } = new Set(counted.map(({ ended }) => ended?.at));
-  if (size < count || !counted.includes(fault)) return undefined;
+  const { size } = new Set(recent.map(({ ended }) => ended?.at));
+  if (size < count || !recent.includes(fault)) return undefined;
   return `it had ${counted(size, "fault")} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
 }
 

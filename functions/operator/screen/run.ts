@@ -1,5 +1,19 @@
 import type { OperatorApi, RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
-import { type Entry, endingText, humanDuration, isDecidedByPerson, longStepMs, noAnswer, openObligations, outcomeOfRun, type RunSummary, runOfSource, type Titled, waitsFor, counted } from "#events";
+import {
+  counted,
+  type Entry,
+  endingText,
+  humanDuration,
+  isDecidedByPerson,
+  longStepMs,
+  noAnswer,
+  openObligations,
+  outcomeOfRun,
+  type RunSummary,
+  runOfSource,
+  type Titled,
+  waitsFor,
+} from "#events";
 import { sawReady } from "../../rules/journals.ts";
 import type { TraitsById } from "../../rules/traits.ts";
 import { headlineOf } from "../story.ts";
@@ -165,7 +179,7 @@ function notesOf(entry: OfStep): StepNote[] {
 
 function readyText(result: unknown): string {
   const { gpus } = fieldsOf(result);
-  return gpus ? `Ready, with ${counted(gpus, "GPU")}` : "Ready";
+  return gpus ? `Ready, with ${counted(Number(gpus), "GPU")}` : "Ready";
 }
 
 /** The codes with which steps end. */

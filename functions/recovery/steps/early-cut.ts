@@ -29,7 +29,7 @@ export function whileEvidenceHolds(
   const mayCut = async (signal: AbortSignal): Promise<boolean> => {
     // It was off, so somebody has just switched it on.
     if (early === "off") return false;
-    const suspect = history.evidence?.suspects.get(machine);
+    const suspect = history.evidence.suspects.get(machine);
     const verdict = await suspect?.recheck(signal);
     return verdict === "hung" || verdict === "restarting" || (history.now() >= patientUntil && !suspect?.hasRestarted());
   };

@@ -55,7 +55,7 @@ export async function startSite({
   notifies = [],
   resolver,
   services,
-  hasAddress = undefined,
+  hasAddress = () => true,
 } = {}) {
   const plain = configOf(names, worker, ofSite);
   const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;

@@ -1,0 +1,80 @@
+// A built-in runbook gets all ports, so none can skip a check because it lacks a port.
+import { expect, test } from "vitest";
+import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { earlyLogin } from "#config/wire/powers.ts";
+import { isDistrusted, powerRecord } from "#events";
+import batteryBack from "#functions/battery-back.ts";
+import batteryOff from "#functions/battery-off.ts";
+import { defineFunction, portNames } from "#functions/define.ts";
+import { cephBlocklistMs } from "#functions/fleet/fences.ts";
+import { startsRuns } from "#functions/fragments/make-safe.ts";
+import powerOff from "#functions/power-off.ts";
+import upgrade from "#functions/upgrade.ts";
+import wake from "#functions/wake.ts";
+import { fastSite, name } from "./recovery/fast-site.ts";
+import { rack, startRig } from "./rig.ts";
+
+const runbooks = await loadFunctions(undefined);
+const idsWhere = (holds) => runbooks.flatMap((spec) => (holds(spec) ? spec.id : [])).toSorted();
+
+function logsIn(spec): boolean {
+  const asked: string[] = [];
+  earlyLogin({ of: (machine) => ({ state: async () => asked.push(machine) }) })(spec, name);
+  return asked.length > 0;
+}
+
+test("every runbook gets all ports except the site's secrets", () => {
+  for (const { id, uses } of runbooks) expect(uses, id).toEqual(portNames.filter((port) => port !== "secrets"));
+});
+
+test("a runbook that does not act through the BMC causes no early login", () => {
+  const without = ["check", "csr-approver", "drift-repair", "etcd-bootstrap", "gpu-release", "late-return", "untaint"];
+  expect(idsWhere((spec) => spec.acts.length > 0 && !logsIn(spec))).toEqual(without);
+});
+
+test("a runbook that starts no child runs is not treated as a parent", () => {
+  const without = ["baseline-accept", "drift-check", "etcd-snapshot", "gpu-dismiss", "gpu-fault", "scale-up"];
+  expect(idsWhere((spec) => spec.acts.length === 0 && !startsRuns(spec))).toEqual(without);
+});
+
+test("a site's function is judged by its uses, also if it replaces a runbook", () => {
+  const replacement = (id, options) => {
+    const { on } = runbooks.find((spec) => spec.id === id);
+    const spec = defineFunction({ id, on, ...options }, async () => undefined);
+    return withBudgets([spec], { guards: { budget: { perMachine: [] } }, machines: [] })[0];
+  };
+  expect(logsIn(replacement("check", { uses: ["power"], acts: ["cordon"] }))).toBe(true);
+  expect(logsIn(replacement("power-on", { acts: ["power-on"] }))).toBe(false);
+  expect(startsRuns(replacement("drift-check", { uses: ["childRuns"] }))).toBe(true);
+  expect(startsRuns(replacement("rollout", {}))).toBe(false);
+});
+
+test.for(["power-off", "battery-off"])("%s says that the machine may still run if only a disproved BMC reports Off", async (id) => {
+  const watch = ["recovery", "late-leases", "boot-signals", "proofs", "power"];
+  const { box, rig, secondsUntil } = await fastSite({ watch, functions: [powerOff, batteryOff], post: 15, isDrilled: false });
+  box.bmc.reads = { state: "off", raw: "Off" };
+  await secondsUntil("the BMC is disproved", async () => isDistrusted(await powerRecord.get(rig.runtime.store, name)));
+  // Talos is silent, so only the BMC can switch the machine off.
+  box.isolate();
+  if (id === "power-off") await rig.say("power-off-requested", { machine: name });
+  else await rig.runtime.bus.publish(batteryOff.on, { machine: name, reason: "the battery is low" }, { id: "one", source: "ups" });
+  const ended = async () => (await rig.runsOf(name)).find((run) => run.function === id && run.status === "finished");
+  await rig.until("the run has ended", async () => (await ended()) !== undefined);
+  expect([box.power(), (await ended())?.reason]).toEqual(["on", expect.stringMatching(/may still be running/)]);
+});
+
+test.for([
+  ["upgrade", (rig) => rig.say("upgrade-requested", { machine: name, version: "v1.13.10" })],
+  ["wake", (rig) => rig.say("wake-requested", { machine: name })],
+  ["battery-back", (rig) => rig.runtime.bus.publish(batteryBack.on, { machine: name }, { id: "one", source: "ups" })],
+])("%s uncordons only after the machine has left Ceph's blocklist", async ([, request]) => {
+  const rig = await startRig({ machines: rack.slice(0, 3), functions: [upgrade, wake, batteryBack] });
+  const blocklistedAt = rig.clock.now();
+  await rig.ports.restrictions.fences.noteBlocklisted(name);
+  await request(rig);
+  await rig.until("the run has started", async () => (await rig.runsOf(name)).length > 0);
+  const [{ run }] = await rig.runsOf(name);
+  const uncordon = async () => (await rig.journal(run)).find(({ is, step }) => is === "done" && step === "uncordon");
+  await rig.until("the machine is uncordoned", uncordon);
+  expect((await uncordon()).at - blocklistedAt).toBeGreaterThanOrEqual(cephBlocklistMs);
+});
