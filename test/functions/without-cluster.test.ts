@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
+import { LightsoutError } from "#events";
 import coldStart from "#functions/cold-start.ts";
 import drill from "#functions/drill.ts";
 import { drillLapsed } from "#functions/fleet/drills.ts";
@@ -63,7 +64,7 @@ test.each([
 });
 
 test.each([
-  ["cannot be tried", () => Promise.reject(new Error("no ping")), /failed.*cannot be verified.*no ping/],
+  ["cannot be tried", () => Promise.reject(new LightsoutError("LO_ALIVE", "no ping")), /failed.*cannot be verified.*no ping/],
   ["does not return", async () => ({ answered: false, seen: "silent" }), /failed.*did not respond in time/],
 ])("a sign that %s fails the cycle, and the machine is on", async (_, probe, end) => {
   const { box, order, rig } = await start({ alive });
