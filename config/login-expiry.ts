@@ -1,8 +1,8 @@
 import type { KubeCredential } from "#adapters/cluster/kubernetes/mod.ts";
-import { type Command, lightsout } from "#events";
+import { type Command, dayMs, lightsout } from "#events";
 
 /** How long before the end of a login or a certificate a person is told. */
-export const expiresSoonMs = 30 * 86_400_000;
+export const expiresSoonMs = 30 * dayMs;
 
 /** What a person does about a kubeconfig whose login ends. `command` needs an administrator's kubeconfig as the current one. */
 export const renewKubeconfig = ({

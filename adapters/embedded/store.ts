@@ -1,7 +1,6 @@
 import { resolve } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
-import type { Clock, ReadableStore } from "#events";
-import { LightsoutError, systemClock } from "#events";
+import { type Clock, dayMs, LightsoutError, type ReadableStore, systemClock } from "#events";
 import { type Commits, createCommits } from "./commit.ts";
 import type { DiskSpaceOptions } from "./disk-space.ts";
 import { createDiskSpace } from "./disk-space.ts";
@@ -9,8 +8,6 @@ import { createKv } from "./kv.ts";
 import { createLog } from "./log.ts";
 import { createReader } from "./reader.ts";
 import { type Admit, checkNotEmptied, openDatabase } from "./schema.ts";
-
-const DAY = 86_400_000;
 
 export interface EmbeddedOptions {
   /** The database file. Next to it are `-wal` (the log) and `.reserve` (disk space for outcomes). */
@@ -41,7 +38,7 @@ export async function createEmbeddedStore(options: EmbeddedOptions): Promise<Rea
 
 /** Opens the store, and also returns what it is built on. */
 export function openEmbedded(options: EmbeddedOptions, admit?: Admit): { store: ReadableStore; db: DatabaseSync; commits: Commits } {
-  const { site, clock = systemClock, keepEventsMs = 30 * DAY } = options;
+  const { site, clock = systemClock, keepEventsMs = 30 * dayMs } = options;
   const path = resolve(options.path);
   const db = openDatabase(path, site, options.note, admit);
   const space = createDiskSpace(path, options.diskSpace);

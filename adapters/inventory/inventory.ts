@@ -1,4 +1,4 @@
-import { type Duration, LightsoutError, nearest } from "#events";
+import { abridged, type Duration, LightsoutError, nearest } from "#events";
 import type { Inventory, Machine } from "./port.ts";
 
 /**
@@ -51,8 +51,8 @@ function keyed(machines: readonly Machine[], field: "name" | "node"): ReadonlyMa
 
 function known(machines: readonly Machine[]): string {
   if (machines.length === 0) return "The inventory is empty: add machines to lightsout.yaml";
-  const names = machines.slice(0, 8).map((machine) => machine.name);
-  return `Known machines: ${names.join(", ")}${machines.length > names.length ? `, and ${machines.length - names.length} more` : ""}`;
+  const names = machines.map((machine) => machine.name);
+  return `Known machines: ${abridged(names, 8)}`;
 }
 
 /** Returns a function that finds a machine by its name. It returns `undefined` for a name that the inventory lacks. */

@@ -1,4 +1,4 @@
-import { forEachConcurrently, LightsoutError, listed } from "#events";
+import { forEachConcurrently, LightsoutError, listed, oneAtATime } from "#events";
 import { readText } from "../files/read.ts";
 import { parseBase } from "./base.ts";
 import { applyPatch } from "./compose.ts";
@@ -30,7 +30,7 @@ type Duplicates = ReadonlyMap<string, readonly ConfigProblem[]>;
 export function createDuplicates(
   declarationOf: DeclarationOf,
 ): (asked: readonly Addressed[], all: readonly Addressed[]) => Promise<Duplicates> {
-  let previous: Promise<unknown> = Promise.resolve();
+  const inTurn = oneAtATime();
   let next: Promise<Duplicates> | undefined;
   let fleet: readonly Addressed[] = [];
   const waiting: (readonly Addressed[])[] = [];
@@ -41,8 +41,7 @@ export function createDuplicates(
   return async (asked, all) => {
     waiting.push(asked);
     fleet = all;
-    next ??= previous.then(search, search);
-    previous = next;
+    next ??= inTurn(search);
     const found = await next;
     return new Map(asked.map(({ name }) => [name, found.get(name) ?? []]));
   };

@@ -2,7 +2,7 @@ import { readdirSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { z } from "zod";
-import { isSameJson } from "#events";
+import { isSameJson, oneAtATimeByKey } from "#events";
 import { isAbsent } from "../files/error.ts";
 import { readBytes, readTextSync } from "../files/read.ts";
 import { writePrivate } from "../private-file.ts";
@@ -29,7 +29,7 @@ const copyIn = (folder: string, id: string): string => join(folder, `${id}.yaml`
  */
 export function createFollowed(folders: ReadonlyMap<string, string>): FollowedFiles {
   const known = new Map<string, Followed>();
-  const writes = new Map<string, Promise<unknown>>();
+  const writes = oneAtATimeByKey();
   const of = (machine: string): Followed => {
     const folder = folders.get(machine);
     if (folder === undefined) return {};
@@ -40,11 +40,7 @@ export function createFollowed(folders: ReadonlyMap<string, string>): FollowedFi
   /** The controller and a rebuild may write at the same time. */
   const inTurn = async (machine: string, write: (folder: string) => Promise<void>): Promise<void> => {
     const folder = folders.get(machine);
-    if (folder === undefined) return;
-    const next = () => write(folder);
-    const turn = (writes.get(machine) ?? Promise.resolve()).then(next, next);
-    writes.set(machine, turn);
-    await turn;
+    if (folder !== undefined) await writes(machine, () => write(folder));
   };
   const writeIndex = async (machine: string, folder: string, followed: Followed): Promise<void> => {
     await writePrivate(indexIn(folder), JSON.stringify(followed));

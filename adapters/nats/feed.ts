@@ -1,5 +1,5 @@
 import { headers } from "@nats-io/transport-node";
-import { type Controller, type RuntimeContext, singleRecord } from "#events";
+import { type Controller, hourMs, type RuntimeContext, singleRecord } from "#events";
 import type { EventFeed, PublicEvent } from "../operator/port.ts";
 import type { NatsAddress } from "./dial.ts";
 import { type Link, openLink } from "./link.ts";
@@ -9,7 +9,7 @@ import { createReconnecting } from "./reconnecting.ts";
 const positionRecord = singleRecord<{ readonly position: number }>("seen", "feed.position");
 const saveEveryMs = 5000;
 /** Subscribers act on what they get, so older events are skipped after an outage. */
-const maxAgeMs = 3_600_000;
+const maxAgeMs = hourMs;
 const headerBytes = 256;
 
 /**

@@ -2,8 +2,7 @@ import type { StreamConfig } from "@nats-io/jetstream";
 import { JetStreamApiError, StorageType } from "@nats-io/jetstream";
 import type { KV } from "@nats-io/kv";
 import { Kvm } from "@nats-io/kv";
-import type { Bucket, Json, Kv, KvEntry } from "#events";
-import { allBuckets, checkName, listed } from "#events";
+import { allBuckets, type Bucket, checkName, type Json, type Kv, type KvEntry, listed, plural } from "#events";
 import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { followStream } from "./follow.ts";
@@ -178,7 +177,7 @@ export const isInMemory = ({ storage }: StreamConfig): boolean => storage === St
 
 /** What is wrong with buckets that are held in memory. */
 export const inMemory = (names: readonly string[]): string =>
-  `${listed(names)} ${names.length === 1 ? "is a bucket" : "are buckets"} in memory: what Lightsout keeps there, such as holds and claims, is lost when the servers restart`;
+  `${listed(names)} ${plural(names.length, "is a bucket", "are buckets")} in memory: what Lightsout keeps there, such as holds and claims, is lost when the servers restart`;
 
 export const moveToDisk = "Stop Lightsout, back the store up, delete its streams and buckets, and restore it (docs/how-to/backup.md)";
 

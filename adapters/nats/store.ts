@@ -1,4 +1,13 @@
-import { checkUsable, createSigner, LightsoutError, type ReadableStore, type Signer, type StoreReader, storeFormat } from "#events";
+import {
+  checkUsable,
+  counted,
+  createSigner,
+  LightsoutError,
+  type ReadableStore,
+  type Signer,
+  type StoreReader,
+  storeFormat,
+} from "#events";
 import { adoptFormat, readState } from "./about.ts";
 import { type NatsAddress, secretOf } from "./dial.ts";
 import { createKv, openBucket } from "./kv.ts";
@@ -104,7 +113,7 @@ export async function storeOver(link: Link, options: NatsStoreOptions): Promise<
         const { version = "", server_name = "" } = link.nc.info ?? {};
         return {
           ok: true,
-          detail: `${link.where}: nats-server ${version} (${server_name}), ${replicas} replica${replicas === 1 ? "" : "s"}`,
+          detail: `${link.where}: nats-server ${version} (${server_name}), ${counted(replicas, "replica")}`,
         };
       } catch {
         return { ok: false, detail: `${link.where}: connected, but JetStream does not answer. Check that a majority of its servers run` };

@@ -1,11 +1,10 @@
 import type { StreamConfig } from "@nats-io/jetstream";
 import { DiscardPolicy, JetStreamApiCodes, JetStreamApiError, RetentionPolicy, StorageType } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import { allStreams, isAtLeast, isOlder, LightsoutError, type Stream, shellWord } from "#events";
+import { allStreams, dayMs, isAtLeast, isOlder, LightsoutError, type Stream, shellWord } from "#events";
 import type { Link } from "./link.ts";
 import { natsSubject, streamName } from "./names.ts";
 
-const DAY = 86_400_000;
 const DUPLICATE_WINDOW = 120_000;
 
 /** Creates the missing streams of the site. Throws if an existing one could lose data that must be kept. */
@@ -31,7 +30,7 @@ export function configOf(site: string, stream: Stream, replicas: number): Partia
     storage: StorageType.File,
     // A full journal must refuse new records. It must never delete old ones to make space.
     discard: stream === "events" ? DiscardPolicy.Old : DiscardPolicy.New,
-    max_age: stream === "events" ? nanos(30 * DAY) : 0,
+    max_age: stream === "events" ? nanos(30 * dayMs) : 0,
     max_msgs: -1,
     max_bytes: -1,
     max_msgs_per_subject: -1,

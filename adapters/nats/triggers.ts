@@ -1,4 +1,4 @@
-import { type Controller, systemClock } from "#events";
+import { type Controller, systemClock, withinOr } from "#events";
 import { type Ingress, type IngressOptions, openIngress } from "./ingress.ts";
 import { createReconnecting } from "./reconnecting.ts";
 
@@ -25,9 +25,7 @@ export function triggersController(options: IngressOptions): TriggersController 
     isOutage: () => false,
     async watch() {
       // On a reload, this subscription must exist before the previous one ends. The first round reports a failure.
-      const waiting = new AbortController();
-      await Promise.race([ingress.get(), systemClock.sleep(startWaitMs, waiting.signal)]).catch(() => undefined);
-      waiting.abort();
+      await withinOr<unknown>(systemClock, startWaitMs, ingress.get(), undefined).catch(() => undefined);
       return ingress.close;
     },
     async reconcile(): Promise<void> {

@@ -6,7 +6,7 @@ import { basename } from "node:path/posix";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { fetch } from "undici";
-import { LightsoutError, limitBytes, readAll } from "#events";
+import { hourMs, LightsoutError, limitBytes, oneAtATimeByKey, readAll } from "#events";
 import { readText } from "../files/read.ts";
 import type { CachedAsset } from "./port.ts";
 
@@ -49,12 +49,13 @@ const maxBytes = 8 * 1024 ** 3;
 /** Largest `SHA256SUMS` of a mirror that is read, in bytes. */
 const maxListBytes = 4 * 1024 * 1024;
 /** Timeout for fetching one asset. The next attempt resumes the transfer. */
-const fetchMs = 3_600_000;
+const fetchMs = hourMs;
 
 /** Boot assets cached in a folder. */
 export function createAssets({ folder, source }: AssetOptions): Assets {
   const fetching = new Map<string, Promise<CachedAsset>>();
-  const writing = new Map<string, Promise<void>>();
+  /** Runs only one update of a folder's `SHA256SUMS` at a time. */
+  const inTurn = oneAtATimeByKey();
 
   const hashed = new Map<string, { readonly stamp: string; readonly sha256: Promise<string> }>();
 
@@ -123,13 +124,6 @@ export function createAssets({ folder, source }: AssetOptions): Assets {
     await rm(`${file}.part.etag`, { force: true });
     await inTurn(dirname(file), () => list(dirname(file), basename(path), sha256));
     return { file, bytes: (await stat(file)).size, sha256 };
-  }
-
-  /** Runs only one update of a folder's `SHA256SUMS` at a time. */
-  function inTurn(at: string, work: () => Promise<void>): Promise<void> {
-    const turn = (writing.get(at) ?? Promise.resolve()).then(work, work);
-    writing.set(at, turn);
-    return turn;
   }
 
   return {

@@ -1,4 +1,14 @@
-import { type Clock, isPlaceholderSerial, isPlaceholderUuid, type Kv, normaliseUuid, present, singleRecord } from "#events";
+import {
+  type Clock,
+  dayMs,
+  isPlaceholderSerial,
+  isPlaceholderUuid,
+  type Kv,
+  normaliseUuid,
+  oneAtATime,
+  present,
+  singleRecord,
+} from "#events";
 import { createIdentifier, normaliseMac, type Seen, withOtherSerials } from "./identify.ts";
 import type { Bootable } from "./port.ts";
 
@@ -21,7 +31,7 @@ export interface UnknownMachines {
 
 const visitsRecord = singleRecord<readonly Visit[]>("seen", "unknown-boots");
 const mostKept = 100;
-const keptMs = 7 * 24 * 3_600_000;
+const keptMs = 7 * dayMs;
 const windowMs = 60_000;
 
 const idOf = ({ macs, serial, uuid }: Visit): string => JSON.stringify([uuid, serial, macs]);
@@ -39,7 +49,7 @@ export function createUnknownMachines(options: {
   const { clock, kv } = options;
   const identify = withOtherSerials(createIdentifier(options.machines), options.serialsOf);
   let window = { since: clock.mono(), ids: new Set<string>() };
-  let writing: Promise<unknown> = Promise.resolve();
+  const inTurn = oneAtATime();
 
   const recent = (visits: readonly Visit[] = []): Visit[] => visits.filter(({ at }) => clock.now() - at < keptMs);
   const write = async (visit: Visit): Promise<boolean> => {
@@ -59,12 +69,10 @@ export function createUnknownMachines(options: {
       if (clock.mono() - window.since >= windowMs) window = { since: clock.mono(), ids: new Set() };
       if (window.ids.has(idOf(visit)) || window.ids.size >= mostKept) return false;
       window.ids.add(idOf(visit));
-      const written = writing.then(() => write(visit));
-      writing = written.catch(() => undefined);
-      return written;
+      return inTurn(() => write(visit));
     },
     async list() {
-      await writing;
+      await inTurn.idle();
       const rows = recent(await visitsRecord.get({ kv })).map(async (visit) => {
         const { macs, serial, uuid } = visit;
         const found = await identify({ uuids: uuid ? [uuid] : [], serials: serial ? [serial] : [], macs });

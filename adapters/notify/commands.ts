@@ -10,6 +10,7 @@ import {
   LightsoutError,
   milliseconds,
   personText,
+  plural,
   readDuration,
   sleepRequested,
   wakeRequested,
@@ -78,7 +79,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
       `${operator.site}: ${counts.join(", ") || "no machines"}.`,
       ...(frozen ? [`Frozen by ${personText(frozen.by)}: ${frozen.reason}`] : []),
       ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
-      open.length === 0 ? "Nothing needs attention." : `${open.length} ${open.length === 1 ? "problem needs" : "problems need"} attention:`,
+      open.length === 0 ? "Nothing needs attention." : `${open.length} ${plural(open.length, "problem needs", "problems need")} attention:`,
       ...open.slice(0, maxListed).map(({ what }) => cut(what, 160)),
     ];
   },

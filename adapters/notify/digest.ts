@@ -1,4 +1,4 @@
-import { cut, listed, outcomeOfRun, type RunSummary } from "#events";
+import { cut, dayMs, listed, outcomeOfRun, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { type Matters, type Notification, newMatter } from "./notification.ts";
 
@@ -11,7 +11,7 @@ export async function writeDigest(context: NotifierContext, last: Notification |
   const { operator, policy, runtime } = context;
   if (policy.news.length === 0) return;
   const now = runtime.clock.now();
-  const wasSetBack = last !== undefined && last.alarm.at > now + 24 * 3_600_000;
+  const wasSetBack = last !== undefined && last.alarm.at > now + dayMs;
   if (last && !wasSetBack && now < policy.nextMorning(last.alarm.at)) return;
   const { saved } = await operator.capacity();
   if (!last || wasSetBack) {

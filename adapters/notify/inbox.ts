@@ -1,4 +1,4 @@
-import { explain, LightsoutError, stableId } from "#events";
+import { explain, LightsoutError, oneAtATime, stableId } from "#events";
 import type { Inbox, Sender } from "../chat/port.ts";
 import { hasRole, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
@@ -15,7 +15,7 @@ const freshMs = 2 * 60_000;
 /** Returns a function that creates the inbox of a service. The sender's id decides what they may do. */
 export function createInboxes(context: NotifierContext, matters: Matters, onPress: () => void): (kind: string) => Omit<Inbox, "trouble"> {
   /** Presses are handled one at a time, so that the second of two people learns that the first has decided. */
-  let pressing: Promise<unknown> = Promise.resolve();
+  const inTurn = oneAtATime();
   return (kind) => {
     const reply = async (work: () => Promise<readonly string[]>) =>
       truncateLines(await work().catch((error: unknown) => [explain(error)])).join("\n");
@@ -25,9 +25,11 @@ export function createInboxes(context: NotifierContext, matters: Matters, onPres
         reply(async () => {
           const caller = callerOf(kind, from, context);
           if (nonce === testNonce) return [`The button works. You are ${caller.name}, with the role ${caller.role}.`];
-          const pressed = pressing.then(() => press(nonce, caller, context, matters));
-          pressing = pressed.then(onPress, () => undefined);
-          return pressed;
+          return inTurn(async () => {
+            const lines = await press(nonce, caller, context, matters);
+            onPress();
+            return lines;
+          });
         }),
       command: (from, { ageMs = 0, id, text }) =>
         reply(async () => {

@@ -1,5 +1,5 @@
 // Messages of a site's functions. They are stored as notifications, so the notifier retries them and reports a service that fails.
-import { listed, type Notice, type Notify, type RuntimeContext, shellWord, stableId } from "#events";
+import { listed, type Notice, type Notify, oneAtATime, type RuntimeContext, shellWord, stableId } from "#events";
 import { createMatters, isWithin, type Notification, newMatter } from "./notification.ts";
 import { truncateLines } from "./wording.ts";
 
@@ -73,10 +73,6 @@ export function createNotify({ clock, log, store }: Pick<RuntimeContext, "clock"
   }
 
   // One at a time, so that runs which start together count each other's messages.
-  let previous: Promise<unknown> = Promise.resolve();
-  return (notice) => {
-    const queued = previous.then(() => queue(notice));
-    previous = queued.catch(() => undefined);
-    return queued;
-  };
+  const inTurn = oneAtATime();
+  return (notice) => inTurn(() => queue(notice));
 }

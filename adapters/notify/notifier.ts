@@ -1,4 +1,4 @@
-import { type Controller, controllerHealth, lightsout, type Problem, patienceMs, type Round, type Stop } from "#events";
+import { type Controller, controllerHealth, lightsout, type Problem, patienceMs, type Round, type Stop, withinOr } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
@@ -93,7 +93,7 @@ function lead(context: NotifierContext, wake: () => void): Leading {
       isStopped = true;
       for (const delivery of deliveries.values()) delivery.deliver([]);
       const finished = Promise.all([...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
-      await Promise.race([finished, clock.sleep(finishMs, requests.signal)]);
+      await withinOr<unknown>(clock, finishMs, finished, undefined);
       requests.abort();
       await finished;
     },

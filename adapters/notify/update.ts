@@ -1,4 +1,4 @@
-import { activeSettings, type RunSummary } from "#events";
+import { activeSettings, dayMs, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
 import { group, groupingMs, readItems } from "./grouping.ts";
@@ -12,7 +12,7 @@ export const settleMs = 15_000;
 /** How long the end of a matter waits for the fleet picture to show what its run has done. */
 const confirmMs = 3 * 60_000;
 /** A matter that is over is kept at most this long for a service that does not take its last edit. */
-const keptMs = 24 * 3_600_000;
+const keptMs = dayMs;
 
 /** Returns a function that brings the stored matters in line with the attention list, and returns them. It sends nothing. */
 export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Notification[]> {

@@ -1,4 +1,4 @@
-import { cut, harmless, listed } from "#events";
+import { cut, harmless, listed, plural } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
 import type { MachineRow } from "../operator/port.ts";
 import { type Words, wordFor } from "../operator/status.ts";
@@ -116,7 +116,7 @@ export const statesOf = (rows: readonly MachineRow[]): string[] =>
   [...Map.groupBy(rows, stateOf)].map(([state, some]) => `${subjectOf(some.map(({ name }) => name))} ${state}.`);
 
 /** Names with the verb "to be", such as `gpu-1, gpu-2 are`. */
-export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
+export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${plural(names.length, "is", "are")}`;
 
 /** Truncates lines to the length of a message. */
 export const truncateLines = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");

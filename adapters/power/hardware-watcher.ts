@@ -8,6 +8,7 @@ import {
   explain,
   type HardwareSeen,
   hardwareRecord,
+  hourMs,
   isDeviceFailure,
   partFaultsRecord,
   powerRecord,
@@ -22,7 +23,7 @@ import { withLowPriority } from "./governor.ts";
 import { recordFaults } from "./part-faults.ts";
 import type { Powers } from "./port.ts";
 
-const everyMs = 3_600_000;
+const everyMs = hourMs;
 /** Some BMCs report a healthy roll-up above a failed part, so every part is read once a day. */
 const fullyEveryMs = 24 * everyMs;
 /** How soon a reading is tried again after a failure. */

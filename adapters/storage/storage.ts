@@ -1,4 +1,4 @@
-import { type Clock, explain, LightsoutError } from "#events";
+import { abridged, type Clock, explain, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
 import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
 import { cephOsds, longhornDisks } from "./devices.ts";
@@ -122,13 +122,12 @@ export async function longhornHealth(readObjects: ReadObjects, _: Clock, signal?
       healthy: true,
       why: volumes.length === 1 ? "Longhorn's volume is healthy" : `Longhorn's ${volumes.length} volumes are healthy`,
     };
-  const named = problems.slice(0, 4);
   const troubled = volumes.filter((one) => volumeTrouble(one) !== undefined).map(troubleOf);
   // Time mends the others.
   const first = troubled.find(({ isUnscheduled, robustness }) => isUnscheduled || robustness === "faulted") ?? troubled[0];
   return {
     healthy: false,
-    why: `Longhorn: ${named.join(", ")}${problems.length > named.length ? `, and ${problems.length - named.length} more` : ""}${first ? `. For ${first.name}: ${longhornRemedy(first)}` : ""}`,
+    why: `Longhorn: ${abridged(problems, 4)}${first ? `. For ${first.name}: ${longhornRemedy(first)}` : ""}`,
   };
 }
 

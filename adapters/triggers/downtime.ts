@@ -7,6 +7,7 @@ import {
   encodeToken,
   type FunctionSpec,
   forEachConcurrently,
+  hourMs,
   type Incident,
   isAsleep,
   isRecovery,
@@ -24,7 +25,7 @@ import type { Inventory } from "../inventory/port.ts";
 import type { ReadinessOf } from "./port.ts";
 
 /** A machine that is still away this long after its run's last act is no longer away as planned. */
-const longestMs = 3_600_000;
+const longestMs = hourMs;
 
 const isPlanned = ({ on, recovery }: FunctionSpec): boolean => {
   const type = builtinTypeOf(on);

@@ -1,4 +1,4 @@
-import { harmless, isSameJson, lightsout, type Problem, type RuntimeContext, singleRecord } from "#events";
+import { dayMs, harmless, isSameJson, lightsout, type Problem, type RuntimeContext, singleRecord } from "#events";
 
 /** The alerts that a rule matches and that made no event. `at` is when each arrived last. */
 type Unusable = readonly { readonly id: string; readonly problem: string; readonly at: number }[];
@@ -8,7 +8,7 @@ const unusableRecord = singleRecord<Unusable>("seen", "alerts.unusable");
 const maxKept = 50;
 const maxShown = 3;
 /** A sender may never say that an alert is resolved. It repeats one that still fires, by default every four hours. */
-const keptMs = 24 * 3_600_000;
+const keptMs = dayMs;
 
 /** Stores what is wrong with alerts, by fingerprint. `undefined` removes an alert's record. */
 export async function noteUnusable(

@@ -1,6 +1,6 @@
 // Keeps what has gone wrong with each of the site's files, and disables a function that keeps ending its process.
 import { basename } from "node:path";
-import { explain, isSameJson, present, readPause, setPause } from "#events";
+import { dayMs, explain, isSameJson, present, readPause, setPause } from "#events";
 import { type FileFault, faultsRecord, isResumed } from "#functions/supervision/records.ts";
 import type { SiteCodeSurroundings } from "./surroundings.ts";
 
@@ -24,7 +24,7 @@ export interface Faults {
 
 const maxDeaths = 3;
 /** Long enough for a nightly function to be disabled. */
-const deathsCountMs = 7 * 86_400_000;
+const deathsCountMs = 7 * dayMs;
 
 /** @param factsOf `undefined` for a file that no longer exists */
 export async function openFaults(

@@ -1,4 +1,5 @@
 import { shown } from "#adapters/values.ts";
+import { counted } from "#events";
 import { bare, isMarkedText } from "./csv-cells.ts";
 import type { Column } from "./csv-columns.ts";
 import { canBeName, isLikelyName, isProgramMarker } from "./csv-markers.ts";
@@ -51,7 +52,7 @@ function settleDomains(text: string, items: string[], { upsNames }: Context): Re
   const words = wordItems(text);
   const hasMixedKinds = !/[,;]/.test(text) && new Set(value.map((item) => item.includes(":"))).size > 1;
   if (words.length === items.length && !hasMixedKinds) return { value };
-  const why = `is read as ${value.length === 1 ? "1 domain" : `${value.length} domains`}: ${value
+  const why = `is read as ${counted(value.length, "domain")}: ${value
     .slice(0, 10)
     .map((item) => shown(item))
     .join(", ")}`;

@@ -1,4 +1,4 @@
-import { type FunctionSpec, listed } from "#events";
+import { type FunctionSpec, listed, plural } from "#events";
 import { Secret } from "../schema/secret.ts";
 
 /** Whether two parts of configurations are equal, including their secrets. */
@@ -49,7 +49,7 @@ export function functionChanges(before: readonly FunctionSpec[], now: readonly F
     "changes the code of": [...fresh.keys()].filter((id) => old.has(id) && old.get(id) !== fresh.get(id)),
   };
   return Object.entries(changes).flatMap(([what, ids]) =>
-    ids.length === 0 ? [] : `${what} the ${ids.length === 1 ? "function" : "functions"} ${listed(ids)}`,
+    ids.length === 0 ? [] : `${what} the ${plural(ids.length, "function")} ${listed(ids)}`,
   );
 }
 

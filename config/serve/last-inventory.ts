@@ -5,6 +5,7 @@ import {
   builtinEvents,
   createBus,
   type EventStore,
+  hourMs,
   inventoryAccepted,
   type Json,
   type KvEntry,
@@ -93,7 +94,7 @@ interface Kept {
 }
 const readKept = async ({ kv }: EventStore) => (await createRecords<Kept>(kv, "inventory").get("last"))?.value;
 const recentlyRemoved = (kept: Kept | undefined) =>
-  Object.fromEntries(Object.entries(kept?.removed ?? {}).filter(([, at]) => Date.now() - at < recentHours * 3_600_000));
+  Object.fromEntries(Object.entries(kept?.removed ?? {}).filter(([, at]) => Date.now() - at < recentHours * hourMs));
 const partLength = 500_000;
 const signedText = (sha256: string) => `inventory ${sha256}`;
 const digest = (text: string) => createHash("sha256").update(text).digest("hex");

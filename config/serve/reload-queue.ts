@@ -1,4 +1,5 @@
 import type { Reloaded } from "#adapters/operator/port.ts";
+import { oneAtATime } from "#events";
 
 /** Reloads that run one after another. */
 export interface ReloadQueue {
@@ -13,7 +14,7 @@ export interface ReloadQueue {
 }
 
 export function createReloadQueue(reload: (why: string) => Promise<Omit<Reloaded, "lastChange">>): ReloadQueue {
-  let working: Promise<unknown> = Promise.resolve();
+  const inTurn = oneAtATime();
   let next: Promise<Reloaded> | undefined;
   let lastChange: Reloaded["lastChange"];
   const run = async (why: string): Promise<Reloaded> => {
@@ -27,10 +28,9 @@ export function createReloadQueue(reload: (why: string) => Promise<Omit<Reloaded
   };
   return {
     add(why) {
-      next ??= working.then(() => run(why));
-      working = next.catch(() => undefined);
+      next ??= inTurn(() => run(why));
       return next;
     },
-    idle: async () => void (await working),
+    idle: inTurn.idle,
   };
 }

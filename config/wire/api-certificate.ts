@@ -7,7 +7,7 @@ import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { type Clock, type Controller, explain, LightsoutError, type RuntimeLog } from "#events";
+import { type Clock, type Controller, dayMs, explain, LightsoutError, type RuntimeLog } from "#events";
 import type { ApiTls } from "../schema/http.ts";
 
 export interface ApiCertificate {
@@ -76,7 +76,7 @@ const readPem = (file: string, kind: FileKind = "certificate"): Promise<string |
   });
 
 const validDays = 3650;
-const renewBeforeMs = 90 * 86_400_000;
+const renewBeforeMs = 90 * dayMs;
 
 /**
  * Reads Lightsout's own certificate from `file`, and creates or renews it if needed. Renewal keeps the key, because clients pin the key.

@@ -4,6 +4,7 @@ import {
   driftCheckRequested,
   etcdSnapshotRequested,
   type FunctionSpec,
+  hourMs,
   type Round,
   stableId,
   type Worker,
@@ -31,7 +32,7 @@ interface Schedule {
  * If no worker ran when an event was due, it is published later, but only within this time. If several were missed, only the last one is
  * published.
  */
-const recentMs = 12 * 3_600_000;
+const recentMs = 12 * hourMs;
 /** The longest sleep, because the wall clock may jump meanwhile. */
 const maxSleepMs = 60_000;
 

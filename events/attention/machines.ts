@@ -1,9 +1,10 @@
+import { dayMs } from "../duration.ts";
 import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import { listed } from "../words.ts";
+import { listed, plural } from "../words.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
@@ -88,7 +89,7 @@ const withOldEtcd = (site: SiteRecords): Problem[] =>
   });
 
 /** How long the list shows what a run left on a machine that is no longer in the inventory. The machine may have been thrown away. */
-const removedDuringRunMs = 24 * 3_600_000;
+const removedDuringRunMs = dayMs;
 
 /**
  * A run was working on a machine when Lightsout was restarted with an inventory that no longer has this machine. The run could not bring
@@ -117,7 +118,7 @@ function removedDuringRun(
 }
 
 /** No record says when a machine was removed, so this counts from its sleep. It is twice the default of `scale.airing`. */
-const removedAsleepMs = 60 * 24 * 3_600_000;
+const removedAsleepMs = 60 * dayMs;
 
 /** Sleepers that are no longer in the inventory. They have no Node either, so nothing else shows them. */
 function removedAsleep({ ledger, now, placeOf }: SiteRecords): Problem[] {
@@ -235,7 +236,7 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   const ours = groupByPlace("cut", "pdu:", byOurs, site.placeOf).map(({ first: { machine, run }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
-    what: `${who} off: a Lightsout run powered ${found.machines.length === 1 ? "it" : "them"} off and then ended`,
+    what: `${who} off: a Lightsout run powered ${plural(found.machines.length, "it", "them")} off and then ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
     // With trust `observe`, Lightsout does not even carry out what a person requests.
     ...(run.ended === "observed"

@@ -1,5 +1,5 @@
 import { isAsleep, type LedgerEntry } from "../ledger.ts";
-import { listed } from "../words.ts";
+import { listed, plural } from "../words.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
 import type { SiteRecords } from "./site.ts";
@@ -28,7 +28,7 @@ export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRe
     {
       kind: "on-since-backup",
       severity: "normal",
-      what: `${listed(machines)} ${machines.length === 1 ? "is" : "are"} on, but should be off according to the backup of ${restored.backupAt}`,
+      what: `${listed(machines)} ${plural(machines.length, "is", "are")} on, but should be off according to the backup of ${restored.backupAt}`,
       why: "Lightsout does not recover a machine that should be off. Run power on or power off for each machine",
       machines,
       commands: [lightsout("power on", machines[0]), lightsout("power off", machines[0])],

@@ -1,4 +1,4 @@
-import { cut } from "#events";
+import { cut, hourMs } from "#events";
 import { authorizationOf, type HttpLogin } from "../../authorization.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
@@ -13,7 +13,7 @@ interface Address extends HttpLogin {
 }
 
 /** An alert outlasts a restart of Lightsout, which would otherwise look like its end. */
-const lastsMs = 3_600_000;
+const lastsMs = hourMs;
 /** Starts and ends are dated back, because Alertmanager ignores an earlier end that its own clock has not reached. */
 const skewMs = 60_000;
 

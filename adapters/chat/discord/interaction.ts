@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { ignoreDeviceFailure } from "#events";
 import { senderOf } from "../addresses.ts";
 import type { Inbox } from "../port.ts";
 import type { DiscordApi } from "./api.ts";
@@ -25,7 +26,7 @@ export async function answerInteraction(
   const { application_id: application, channel_id: at, data, id, member, token, user: direct } = interaction.parse(event);
   const who = member?.user ?? direct;
   if (!who || who.bot) return;
-  const taken = await api.call("POST", `/interactions/${id}/${token}/callback`, replyFollows, signal).catch(() => undefined);
+  const taken = await api.call("POST", `/interactions/${id}/${token}/callback`, replyFollows, signal).catch(ignoreDeviceFailure);
   // Another worker has taken it (400), or it is late and Discord has told the person that it failed (404).
   if (taken?.status === 400 || taken?.status === 404) return;
   const from = senderOf(addresses, { user: who.id, name: who.username, channel: member && !(member.flags & guest) ? at : undefined });

@@ -1,4 +1,4 @@
-import type { Clock } from "#events";
+import { type Clock, dayMs } from "#events";
 import { perPerson } from "../addresses.ts";
 import { keepListening } from "../listen.ts";
 import type { Button, Chat, Message } from "../port.ts";
@@ -63,7 +63,7 @@ function createQuota(clock: Clock) {
   const newDay = (day: number) => ({ day, sent: new Map<string, number>(), buttons: new Map<string, string>() });
   let counted = newDay(0);
   const today = () => {
-    const day = Math.floor(clock.now() / 86_400_000);
+    const day = Math.floor(clock.now() / dayMs);
     if (day !== counted.day) counted = newDay(day);
     return counted;
   };

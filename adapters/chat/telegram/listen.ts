@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Clock } from "#events";
+import { type Clock, ignoreDeviceFailure, withinOr } from "#events";
 import { senderOf } from "../addresses.ts";
 import type { Connection } from "../listen.ts";
 import type { Inbox } from "../port.ts";
@@ -65,9 +65,9 @@ function whoIs({ addresses }: Context, from: z.output<typeof user>, at: z.output
 async function answerPress(context: Context, { data, from, id, message }: z.output<typeof pressed>, signal: AbortSignal) {
   const { api, clock, inbox } = context;
   const reply = inbox.press(whoIs(context, from, message.chat), data);
-  const early = await Promise.race([reply, clock.sleep(2000, signal).catch(() => undefined)]);
+  const early = await withinOr(clock, 2000, reply, undefined);
   const text = early && early.length <= longestNotice ? early : undefined;
-  const notice = await api.call("answerCallbackQuery", { callback_query_id: id, text }, signal).catch(() => undefined);
+  const notice = await api.call("answerCallbackQuery", { callback_query_id: id, text }, signal).catch(ignoreDeviceFailure);
   if (text && notice?.status === 200) return;
   await api.call("sendMessage", { chat_id: message.chat.id, ...plain(await reply), disable_notification: true }, signal);
 }

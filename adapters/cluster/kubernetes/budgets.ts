@@ -1,4 +1,4 @@
-import { listed } from "#events";
+import { ignoreDeviceFailure, listed, plural } from "#events";
 import type { BudgetRefusal } from "../port.ts";
 import type { Refusal } from "./failures.ts";
 import { field, textAt } from "./json.ts";
@@ -41,11 +41,11 @@ function ofCeph(budget: string): string | undefined {
 /** Longhorn keeps the budget of a cordoned Node for a last healthy replica and for attached volumes (`canDeleteInstanceManagerPDB`). */
 async function ofLonghorn({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<string> {
   // The budget has decided. The replicas only add names, so the question does not depend on them.
-  const replicas = await readObjects(client, "/apis/longhorn.io/v1beta2/replicas", signal).catch(() => undefined);
+  const replicas = await readObjects(client, "/apis/longhorn.io/v1beta2/replicas", signal).catch(ignoreDeviceFailure);
   const healthy = (replicas ?? []).filter((one) => textAt(one, "spec", "healthyAt") !== "" && textAt(one, "spec", "failedAt") === "");
   const last = [...Map.groupBy(healthy, (one) => textAt(one, "spec", "volumeName"))]
     .filter(([, copies]) => copies.every((one) => field(one, "spec", "nodeID") === nodeOf(machine)))
     .map(([volume]) => volume);
   if (last.length === 0) return "the last healthy replica of a Longhorn volume, or a volume that is still attached to this machine";
-  return `the last healthy replica of the Longhorn volume${last.length > 1 ? "s" : ""} ${listed(last.toSorted())}`;
+  return `the last healthy replica of the Longhorn ${plural(last.length, "volume")} ${listed(last.toSorted())}`;
 }

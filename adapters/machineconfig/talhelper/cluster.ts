@@ -1,4 +1,4 @@
-import { LightsoutError, present } from "#events";
+import { LightsoutError, plural, present } from "#events";
 import { parseUsersYaml } from "../foreign.ts";
 import { Keys } from "./keys.ts";
 import { type ImportedMachine, machinesOf, notTalconfig } from "./machines.ts";
@@ -38,7 +38,7 @@ export function importTalhelper(text: string, around: Around = {}): ImportedClus
   const [first, ...more] = parseUsersYaml(variables.fill(text, name), name, "a talconfig.yaml");
   const config = new Keys(first);
   const missing = ["clusterName", "endpoint"].filter((key) => config.in(key).written === undefined);
-  if (missing.length > 0) throw notTalconfig(`${missing.join(" and ")} ${missing.length > 1 ? "are" : "is"} missing`);
+  if (missing.length > 0) throw notTalconfig(`${missing.join(" and ")} ${plural(missing.length, "is", "are")} missing`);
   if (more.length > 0) throw notTalconfig(`it has ${more.length + 1} documents`);
   const list = config.in("nodes");
   if (!Array.isArray(list.value)) throw notTalconfig(["nodes is not a list", ...variables.notes().slice(0, 1)].join(". "));

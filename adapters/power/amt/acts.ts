@@ -1,5 +1,5 @@
 import type { CIM } from "@device-management-toolkit/wsman-messages";
-import { DeviceError, UnsupportedError } from "#events";
+import { DeviceError, ignoreDeviceFailure, UnsupportedError } from "#events";
 import type { Receipt } from "../port.ts";
 import { invoke } from "./classes.ts";
 import type { Writer } from "./link.ts";
@@ -28,7 +28,7 @@ async function request(
     return { did: "sent", answer: await invoke(writer, `RequestPowerStateChange ${state}`, message, whenRefused) };
   } catch (error) {
     const refused = error instanceof DeviceError && error.code === "LO_BMC_REFUSED" && error.effect === "none";
-    const now = refused && reached ? await readPower(writer).catch(() => undefined) : undefined;
+    const now = refused && reached ? await readPower(writer).catch(ignoreDeviceFailure) : undefined;
     if (now && reached?.(now)) return already(now);
     throw error;
   }

@@ -1,3 +1,4 @@
+import { ignoreDeviceFailure } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { login, network, type ProbeTarget, powerDriver, type Recognised } from "../driver.ts";
 import { createConnection, httpDeviceOf } from "../http.ts";
@@ -25,7 +26,7 @@ export const amt = powerDriver({
 /** AMT names itself in the `Server` header, and its digest realm has a form of its own. Uses HTTP if the port has no TLS. */
 async function probe({ host, legacy, port: asked, signal }: ProbeTarget): Promise<Recognised | undefined> {
   const shown = () => fetchBmcCertificate({ target: host, host, port: asked, legacy, signal });
-  const certificate = asked === port ? await shown() : asked === plainPort ? undefined : await shown().catch(() => undefined);
+  const certificate = asked === port ? await shown() : asked === plainPort ? undefined : await shown().catch(ignoreDeviceFailure);
   const check = certificate ? { pin: certificate.fingerprint, legacy } : ({ plain: true } as const);
   const connection = createConnection({ machine: host, address: `${hostInUrl(host)}:${asked}`, tls: check });
   try {

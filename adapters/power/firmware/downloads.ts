@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { pipeline } from "node:stream/promises";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
-import { type Clock, explain, type Kv, machineRecord, present } from "#events";
+import { type Clock, explain, hourMs, type Kv, machineRecord, present } from "#events";
 import { type CheckedImage, checkImage, imageName, streamImage } from "./image.ts";
 
 /** Firmware images that BMCs may download. Offers are in the store, so every instance serves them, also after a restart. */
@@ -35,7 +35,7 @@ interface Offer extends DownloadStatus {
   readonly expires: number;
 }
 
-const offerMs = 2 * 3_600_000;
+const offerMs = 2 * hourMs;
 const route = /^\/firmware\/([\w-]{1,400})\/([0-9a-f]{32})\/[\w.-]+$/;
 
 const offerRecord = machineRecord<Offer>("seen", "image.");

@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, UnsupportedError } from "#events";
+import { type Clock, DeviceError, oneAtATime, UnsupportedError } from "#events";
 import type { ConsoleListener, Power, SerialConsole } from "../port.ts";
 import { getDeviceId } from "./commands/app.ts";
 import { activateSol, deactivateSol, decodeSol, encodeSol, type SolPacket, solFlags, solHeaderLength } from "./commands/sol.ts";
@@ -173,13 +173,9 @@ function run(session: Session, { clock, machine, timeouts }: SolOptions, listene
     if (closing) throw failed("the console is closed");
     [wasOpened, isActive] = [true, true];
     keepAlive().catch(() => undefined);
-    let typed: Promise<unknown> = Promise.resolve();
+    const inTurn = oneAtATime();
     return {
-      type(keys) {
-        const typing = typed.then(() => type(keys, size));
-        typed = typing.catch(() => undefined);
-        return typing;
-      },
+      type: (keys) => inTurn(() => type(keys, size)),
       close: () => end("it was closed"),
     };
   };

@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, UnsupportedError } from "#events";
+import { type Clock, DeviceError, ignoreDeviceFailure, UnsupportedError, withDeadline, withinOr } from "#events";
 import type { Inventory } from "../../inventory/port.ts";
 import { type Capability, noMains, type Power, type PowerStatus, type Powers } from "../port.ts";
 import { unsupportedPower } from "../unsupported.ts";
@@ -41,13 +41,9 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
           throw error;
         });
       const ofBoth = async (signal?: AbortSignal) => {
-        const [asked, waited] = [failFast(machine, ask, signal), new AbortController()];
-        const late = clock.sleep(silent.has(machine) ? stillSilentMs : silentMs, waited.signal);
-        const early = await Promise.race([asked, late])
-          .catch((error: unknown) => {
-            if (!(error instanceof DeviceError)) throw error;
-          })
-          .finally(() => waited.abort());
+        const asked = failFast(machine, ask, signal);
+        const waitMs = silent.has(machine) ? stillSilentMs : silentMs;
+        const early = await withinOr(clock, waitMs, asked, undefined).catch(ignoreDeviceFailure);
         if (!early) silent.add(machine);
         // Wake-on-LAN always answers, but cannot tell that a machine is off.
         return early && early.state !== "unknown" ? early : await unlessNoMains(asked, outlets, signal);
@@ -80,17 +76,11 @@ function createFailFast(clock: Clock) {
   };
 }
 
-async function withBmcTimeout<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
-  const over = new AbortController();
-  const late = async (): Promise<never> => {
-    await clock.sleep(silentMs, over.signal);
-    throw new DeviceError(
-      "LO_BMC_TIMEOUT",
-      { target: machine, operation: "ask its BMC", effect: "none" },
-      `no answer in ${silentMs / 1000} s`,
-    );
-  };
-  return await Promise.race([read(signal ? AbortSignal.any([signal, over.signal]) : over.signal), late()]).finally(() => over.abort());
+function withBmcTimeout<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
+  const about = { target: machine, operation: "ask its BMC", effect: "none" } as const;
+  const late = () => new DeviceError("LO_BMC_TIMEOUT", about, `no answer in ${silentMs / 1000} s`);
+  // The driver reports the caller's abort itself, as a `DeviceError`.
+  return withDeadline(clock, silentMs, (limit) => read(signal ? AbortSignal.any([signal, limit]) : limit), { late });
 }
 
 /** Throws if an outlet does not answer and no other is on. */

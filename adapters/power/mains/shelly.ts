@@ -1,4 +1,4 @@
-import { DeviceError, present } from "#events";
+import { DeviceError, ignoreDeviceFailure, present } from "#events";
 import { authorizationOf } from "../../authorization.ts";
 import { createDigest } from "../digest.ts";
 import type { ProbeTarget } from "../driver.ts";
@@ -53,7 +53,7 @@ const [port, tlsPort] = [80, 443];
 /** Units that were made with firmware 2.0 or later have a certificate of Shelly's own authority, and redirect HTTP to HTTPS. */
 async function probe(to: Omit<ProbeTarget, "legacy">, needsTls = to.port === tlsPort): Promise<RecognisedOutlets | undefined> {
   const { host, signal } = to;
-  const certificate = to.port === port ? undefined : await fetchBmcCertificate({ ...to, target: host }).catch(() => undefined);
+  const certificate = to.port === port ? undefined : await fetchBmcCertificate({ ...to, target: host }).catch(ignoreDeviceFailure);
   if (needsTls && !certificate) return undefined;
   const send = createCaller({ target: host }, { address: host, port: to.port }, certificate && { pin: certificate.fingerprint });
   const answer = await send({ operation: "probe", path: "/shelly", signal });

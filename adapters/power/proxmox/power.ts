@@ -5,6 +5,7 @@ import {
   DeviceError,
   type DeviceErrorCode,
   explain,
+  ignoreDeviceFailure,
   isAtLeast,
   type Permit,
   UnsupportedError,
@@ -86,7 +87,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     const answer = `${command} of VM ${vmid} on ${node}: ${ended ?? "started"}`;
     if (ended === undefined || /^(OK|WARNINGS)/.test(ended)) return { did: "sent", answer };
     const effect = changedNothing(ended) ? "none" : "unknown";
-    const now = effect === "none" ? await status(signal).catch(() => undefined) : undefined;
+    const now = effect === "none" ? await status(signal).catch(ignoreDeviceFailure) : undefined;
     if (until !== undefined && powerOf(now).state === until) return { did: "already", answer };
     throw new DeviceError(isLocked(ended) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", { target: machine, operation: verb, effect }, answer, {
       hint: `See the log of task ${task} in Proxmox`,

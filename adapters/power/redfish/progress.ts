@@ -1,4 +1,4 @@
-import type { Clock } from "#events";
+import { type Clock, dayMs } from "#events";
 import type { Life } from "../driver.ts";
 import { type Fields, text, timeOf } from "../fields.ts";
 import type { Quirks } from "./vendors.ts";
@@ -24,7 +24,7 @@ export function stageOf(system: Fields, { post }: Quirks): { readonly raw: strin
 
 /** Training the memory of a large machine keeps it in one state for many minutes. */
 const leastRestMs = 15 * 60_000;
-const setupRestMs = 24 * 3_600_000;
+const setupRestMs = dayMs;
 
 /** Tells a machine that is in its firmware from one whose BMC rests in a state of the firmware. */
 export interface Progress {

@@ -1,4 +1,4 @@
-import { type Clock, isPossibleDraw, UnsupportedError } from "#events";
+import { type Clock, hourMs, isPossibleDraw, UnsupportedError } from "#events";
 import { at, type Fields, link, list, numeric, pathOf, text } from "../fields.ts";
 import { type Chassis, chassisOf } from "./chassis.ts";
 import type { Client } from "./client.ts";
@@ -10,7 +10,7 @@ import { idOf } from "./paths.ts";
 type Source = (signal?: AbortSignal) => Promise<number | undefined>;
 
 /** How soon a BMC is searched again if nothing on it had a reading. A search can take fifty requests. */
-const searchAgainMs = 3_600_000;
+const searchAgainMs = hourMs;
 const maxSupplies = 16;
 /** Most sensors of a chassis to read for their names. */
 const maxSensors = 32;

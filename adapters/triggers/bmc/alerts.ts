@@ -1,4 +1,14 @@
-import { alertsRecord, type BmcAlert, type BmcAlerts, bmcAlerted, harmless, hourMs, type RuntimeContext, stableId } from "#events";
+import {
+  alertsRecord,
+  type BmcAlert,
+  type BmcAlerts,
+  bmcAlerted,
+  harmless,
+  hourMs,
+  oneAtATimeByKey,
+  type RuntimeContext,
+  stableId,
+} from "#events";
 import type { BmcEvent } from "../../power/port.ts";
 import { withoutTokens } from "./destinations.ts";
 
@@ -15,7 +25,7 @@ export function createAlertPublisher({
   store,
 }: Pick<RuntimeContext, "bus" | "clock" | "log" | "picture" | "site" | "store">) {
   /** One machine's requests are handled in turn, so that simultaneous ones keep the limit too. */
-  const turns = new Map<string, Promise<unknown>>();
+  const inTurn = oneAtATimeByKey();
 
   const publish = async (machine: string, sent: readonly BmcAlert[]) => {
     // A flood ends here, without a request to the store.
@@ -31,11 +41,7 @@ export function createAlertPublisher({
   };
   return async (machine: string, events: readonly BmcEvent[]): Promise<void> => {
     const sent = events.flatMap((event) => alertOf(event, clock.now()) ?? []);
-    if (sent.length === 0) return;
-    const next = () => publish(machine, sent);
-    const turn = (turns.get(machine) ?? Promise.resolve()).then(next, next);
-    turns.set(machine, turn);
-    await turn;
+    if (sent.length > 0) await inTurn(machine, () => publish(machine, sent));
   };
 }
 

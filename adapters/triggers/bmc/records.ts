@@ -2,6 +2,7 @@ import {
   alertsRecord,
   type BmcAlert,
   bucketCopy,
+  dayMs,
   groupByPlace,
   lightsout,
   listed,
@@ -30,7 +31,7 @@ export async function allSubscribed({ picture }: Pick<RuntimeContext, "picture">
 }
 
 /** How long an alert is listed. BMCs do not say reliably when its cause is over. */
-const listedMs = 24 * 3_600_000;
+const listedMs = dayMs;
 
 /** Finds the alerts of the last day, and the subscriptions that cannot be kept. */
 export const findInBmcEvents =

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { InitOptions } from "#adapters/cli/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import { writeFresh } from "#adapters/private-file.ts";
-import { explain, forEachConcurrently, listed } from "#events";
+import { counted, explain, forEachConcurrently, listed } from "#events";
 import { ignoreInGit } from "./git-ignore.ts";
 
 export interface BasesTask {
@@ -65,7 +65,7 @@ export async function saveBases(task: BasesTask): Promise<Bases> {
 }
 
 async function askToSave({ agreed, asked }: BasesTask, count: number, folder: string): Promise<"yes" | "follow" | "no"> {
-  const whose = count === 1 ? "1 machine" : `${count} machines`;
+  const whose = counted(count, "machine");
   asked.say(`To rebuild a machine, Lightsout needs its configuration. It can save the running configuration of ${whose} in ${folder}.`);
   const warning = "These files hold the cluster's keys. Only you can read them, and git ignores their folder.";
   if (agreed) {
