@@ -68,7 +68,7 @@ export function checkedConnector(
     const before = known;
     // Undici would also cache the sessions of servers that were not accepted.
     const open = buildConnector({ ...options, rejectUnauthorized: false, maxCachedSessions: 0, session: before?.session });
-    open(target, (error, socket) => {
+    return open(target, (error, socket) => {
       if (error || !socket) {
         // The server may have refused its old session. The next connection starts a new one.
         known = undefined;

@@ -1,6 +1,7 @@
-import { Agent, type Dispatcher, request } from "undici";
+import { type Dispatcher, request } from "undici";
 import type { z } from "zod";
 import { type Clock, harmless, jsonOf, LightsoutError, traced } from "#events";
+import { createAgent } from "../http-client.ts";
 import type { Secret } from "../values.ts";
 import { isConfidential } from "./keys.ts";
 
@@ -67,8 +68,7 @@ export function unreachable(name: string, error: unknown): LightsoutError {
 /** Creates the client of a service's API. */
 export function createClient(options: ClientOptions): Client {
   const { ca, key, name } = options;
-  // With HTTP/2, a dead connection would be used again after a request on it has timed out.
-  const dispatcher = new Agent({ allowH2: false, maxResponseSize: 16 * 2 ** 20, ...(ca && { connect: { ca: ca.reveal() } }) });
+  const dispatcher = createAgent({ maxResponseSize: 16 * 2 ** 20, ...(ca && { connect: { ca: ca.reveal() } }) });
   const fail = (error: unknown) => Promise.reject(unreachable(name, error));
 
   const open: Client["open"] = async ({ body, headers, method = "POST", url }, signal) => {

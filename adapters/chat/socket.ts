@@ -1,8 +1,9 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { on } from "node:events";
-import { Agent, ping, WebSocket } from "undici";
+import { ping, WebSocket } from "undici";
 import { z } from "zod";
 import { type Clock, jsonOf } from "#events";
+import { createAgent } from "../http-client.ts";
 import { isConfidential } from "./keys.ts";
 
 /** Reads the URL of a WebSocket that may carry a token. */
@@ -23,7 +24,7 @@ export interface JsonSocket<Frame> {
 /** Opens a WebSocket. The signal destroys it without a closing handshake, which a dead connection would never finish. */
 export function openSocket<Frame>(url: string, frame: z.ZodType<Frame>, clock: Clock, signal: AbortSignal): JsonSocket<Frame> {
   signal.throwIfAborted();
-  const dispatcher = new Agent({ allowH2: false, connect: { signal }, webSocket: { maxPayloadSize: 2 ** 22 } });
+  const dispatcher = createAgent({ connect: { signal }, webSocket: { maxPayloadSize: 2 ** 22 } });
   const socket = new WebSocket(url, { dispatcher });
   const messages = on(socket, "message", { signal, close: ["close"] });
   let code: number | undefined;

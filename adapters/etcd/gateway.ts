@@ -1,7 +1,8 @@
-import { Agent, request } from "undici";
+import { request } from "undici";
 import { z } from "zod";
-import { explain, LightsoutError, raceAbort } from "#events";
+import { explain, LightsoutError } from "#events";
 import { readText } from "../files/read.ts";
+import { createAgent } from "../http-client.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Etcd } from "./port.ts";
 
@@ -74,17 +75,13 @@ export function createEtcdGateway(login: EtcdLogin, hostOf: (machine: string) =>
 
 async function post(url: string, login: EtcdLogin, signal?: AbortSignal): Promise<unknown> {
   const [ca, cert, key] = await Promise.all([login.ca, login.cert, login.key].map((file) => readText(file, "certificate")));
-  const dispatcher = new Agent({ connect: { ca, cert, key, timeout: timeoutMs }, maxResponseSize: 2 ** 20 });
-  const read = async () => {
-    const { body, statusCode } = await request(url, { method: "POST", body: "{}", dispatcher });
+  const dispatcher = createAgent({ connect: { ca, cert, key }, maxResponseSize: 2 ** 20 });
+  const limit = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
+  try {
+    const { body, statusCode } = await request(url, { method: "POST", body: "{}", dispatcher, signal: limit });
     if (statusCode === 200) return await body.json();
     await body.dump();
     throw new Error(`it answered ${statusCode}`);
-  };
-  try {
-    signal?.throwIfAborted();
-    const timeout = AbortSignal.timeout(timeoutMs);
-    return await raceAbort(signal ? raceAbort(read(), signal) : read(), timeout);
   } finally {
     await dispatcher.destroy();
   }

@@ -1,5 +1,6 @@
-import { Agent, fetch as undiciFetch } from "undici";
+import { fetch as undiciFetch } from "undici";
 import { LightsoutError } from "#events";
+import { createAgent } from "../http-client.ts";
 import { checkedConnector } from "../server-certificate.ts";
 import { fingerprintOf } from "./certificate.ts";
 
@@ -14,7 +15,7 @@ export function createPinnedFetch(fingerprint: string): Fetch {
     const seen = shown ? fingerprintOf(shown) : "no certificate";
     if (seen !== fingerprint) throw new LightsoutError("LO_HTTP_PIN", `it is now ${seen}, but ${fingerprint} is trusted`);
   };
-  const dispatcher = new Agent({ connect: checkedConnector({ timeout: 10_000, allowH2: false }, check) });
+  const dispatcher = createAgent({ connect: checkedConnector({ timeout: 10_000, allowH2: false }, check) });
   // undici's own fetch, because Node's does not accept an agent from another version of undici. Both have the same parameters and results.
   return ((url: string, init: object) => undiciFetch(url, { ...init, dispatcher })) as unknown as Fetch;
 }

@@ -1,3 +1,6 @@
+import { fetch } from "undici";
+import { createAgent } from "../http-client.ts";
+
 /** How a server syncs its disk: before every response (`always`), or at an interval in milliseconds. */
 export type SyncSetting = "always" | number;
 
@@ -13,7 +16,8 @@ export async function readSync(servers: string | readonly string[], id: string, 
     const url = new URL(server.includes("://") ? server : `nats://${server}`);
     try {
       const within = AbortSignal.any([signal, AbortSignal.timeout(2000)]);
-      const answer = await fetch(`http://${url.hostname}:${MONITORING_PORT}/jsz`, { signal: within, redirect: "error" });
+      const dispatcher = createAgent({}, within);
+      const answer = await fetch(`http://${url.hostname}:${MONITORING_PORT}/jsz`, { dispatcher, signal: within, redirect: "error" });
       const page = (await answer.json()) as { server_id?: unknown; config?: { sync_interval?: unknown; sync_always?: unknown } } | null;
       if (page?.server_id !== id) continue;
       if (page.config?.sync_always === true) return "always";

@@ -1,4 +1,6 @@
+import { fetch } from "undici";
 import { type EventStore, explain, LightsoutError, patienceMs, type Round, renderProblem, runController, type Stop } from "#events";
+import { createAgent } from "../http-client.ts";
 import type { Secret } from "../values.ts";
 import type { Audience } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
@@ -104,7 +106,8 @@ export const createHeartbeat = (url: Secret) => async (signal: AbortSignal) => {
     new LightsoutError("LO_HEARTBEAT", `${URL.parse(url.reveal())?.host || "Its address, which is not a URL,"} ${why}`, {
       hint: "Check notify.heartbeat",
     });
-  const response = await fetch(url.reveal(), { signal, redirect: "manual" }).catch(({ cause, name }: Error) => {
+  const dispatcher = createAgent({}, signal);
+  const response = await fetch(url.reveal(), { dispatcher, signal, redirect: "manual" }).catch(({ cause, name }: Error) => {
     throw fail(`does not answer (${(cause as NodeJS.ErrnoException | undefined)?.code ?? name})`);
   });
   await response.body?.cancel();

@@ -2,8 +2,9 @@ import { type ExecFileException, execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { promisify } from "node:util";
-import { Agent, request } from "undici";
-import { explain, LightsoutError, raceAbort } from "#events";
+import { request } from "undici";
+import { explain, LightsoutError } from "#events";
+import { createAgent } from "../http-client.ts";
 import { hostOf } from "../url-host.ts";
 import type { Os, Probed } from "./port.ts";
 
@@ -57,9 +58,9 @@ async function tcp(url: URL, signal: AbortSignal): Promise<Probed> {
 
 /** Follows no redirect, because another machine could answer there. */
 async function http(url: URL, signal: AbortSignal): Promise<Probed> {
-  const dispatcher = new Agent({ connect: { signal } });
+  const dispatcher = createAgent();
   try {
-    const { body, statusCode } = await raceAbort(request(url, { dispatcher, headers: { "cache-control": "no-cache" } }), signal);
+    const { body, statusCode } = await request(url, { dispatcher, signal, headers: { "cache-control": "no-cache" } });
     body.on("error", () => undefined).destroy();
     return { answered: statusCode < 400, seen: `status ${statusCode}` };
   } finally {

@@ -11,8 +11,10 @@ export interface Governor {
   /**
    * Queues `work` and runs it in order. Work that was queued inside `withLowPriority` runs after all other work. Rejects with `LO_BMC_LOCKED`
    * (effect none) after `rejected`, until the password allows another login.
+   *
+   * @param signal if it aborts before `work` starts, the work leaves the queue, and the call rejects with `LO_BMC_TIMEOUT` (effect none)
    */
-  turn<T>(operation: string, work: () => Promise<T>): Promise<T>;
+  turn<T>(operation: string, work: () => Promise<T>, signal?: AbortSignal): Promise<T>;
   /** Call this when the BMC rejects the credentials. Returns true if another password can be tried at once. */
   rejected(): boolean;
 }
@@ -28,8 +30,8 @@ export const withLowPriority = <T>(work: () => Promise<T>): Promise<T> => lowPri
 /** @param spacingMs minimum time between the end of one request and the start of the next; default 0 */
 export function createGovernor(options: { machine: string; clock: Clock; spacingMs?: number }, password?: Password): Governor {
   const { machine, clock, spacingMs = 0 } = options;
-  const waiting: (() => Promise<void>)[] = [];
-  const waitingLast: (() => Promise<void>)[] = [];
+  const waiting = new Set<() => Promise<void>>();
+  const waitingLast = new Set<() => Promise<void>>();
   let serving = false;
   let freeAt = Number.NEGATIVE_INFINITY;
   let locked = false;
@@ -56,20 +58,34 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
   const serve = async () => {
     if (serving) return;
     serving = true;
-    while (waiting.length + waitingLast.length > 0) {
+    while (waiting.size + waitingLast.size > 0) {
       const wait = locked ? 0 : freeAt - clock.mono();
       if (wait > 0) await clock.sleep(wait);
       // An act sends several requests. Let the act that just got its response queue the next one before a low-priority request runs.
-      if (waiting.length === 0) await setImmediate();
-      await (waiting.shift() ?? waitingLast.shift())?.();
+      if (waiting.size === 0) await setImmediate();
+      const [next] = waiting.size > 0 ? waiting : waitingLast;
+      await next?.();
     }
     serving = false;
   };
 
   return {
-    turn: (operation, work) =>
+    turn: (operation, work, signal) =>
       new Promise((resolve, reject) => {
-        (lowPriority.getStore() ? waitingLast : waiting).push(() => run(operation, work).then(resolve, reject));
+        const queue = lowPriority.getStore() ? waitingLast : waiting;
+        const start = (): Promise<void> => {
+          queue.delete(start);
+          signal?.removeEventListener("abort", leave);
+          return run(operation, work).then(resolve, reject);
+        };
+        const leave = (): void => {
+          queue.delete(start);
+          const about = { target: machine, operation, effect: "none" } as const;
+          reject(new DeviceError("LO_BMC_TIMEOUT", about, "timed out before the request was sent", { cause: signal?.reason }));
+        };
+        if (signal?.aborted) return leave();
+        signal?.addEventListener("abort", leave, { once: true });
+        queue.add(start);
         void serve();
       }),
     rejected() {

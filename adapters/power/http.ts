@@ -1,5 +1,4 @@
 import { gunzipSync } from "node:zlib";
-import { Client } from "undici";
 import {
   type Clock,
   DeviceError,
@@ -12,6 +11,7 @@ import {
   TooLongError,
 } from "#events";
 import { gatedBody } from "../gated-body.ts";
+import { createSingleClient } from "../http-client.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
 import { loginOf, type PasswordSource } from "./password.ts";
@@ -130,14 +130,14 @@ export function createConnection(options: {
   let current: { reached: boolean } | undefined;
 
   const { origin } = new URL(`${"plain" in tls ? "http" : "https"}://${address}`);
-  const client = new Client(origin, {
+  const client = createSingleClient(origin, {
     pipelining: 1,
     keepAliveTimeout: idleMs,
     keepAliveMaxTimeout: idleMs,
     connect: (target, done) => {
       // Only one request runs at a time. While its connection is being opened, the request cannot have been sent.
       if (current) current.reached = false;
-      connect(target, (error, socket) => {
+      return connect(target, (error, socket) => {
         if (error || !socket) return done(error ?? new Error("no socket"), null);
         answered = 0;
         if (current) current.reached = true;

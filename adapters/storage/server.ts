@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
-import { Agent, type buildConnector } from "undici";
+import type { Agent, buildConnector } from "undici";
 import { z } from "zod";
 import { type Clock, DeviceError, explain, humanDuration, LightsoutError, raceAbort } from "#events";
+import { createAgent } from "../http-client.ts";
 
 /** How to reach the server of a storage gate. */
 export interface GateServer {
@@ -25,20 +26,23 @@ export const badAnswer = (why: string, hint: string): LightsoutError => new Ligh
 export async function readFrom<Result>({ clock, connect, name }: GateServer, read: (through: Agent) => Promise<Result>): Promise<Result> {
   const over = new AbortController();
   const sockets: Socket[] = [];
-  const agent = new Agent({
-    maxResponseSize: maxBytes,
-    webSocket: { maxPayloadSize: maxBytes },
-    connect: (target, done) =>
-      connect(target, (error, socket) => {
-        if (error) {
-          // A WebSocket does not say why it could not connect.
-          over.abort(error);
-          return done(error, null);
-        }
-        sockets.push(socket);
-        done(null, socket);
-      }),
-  });
+  const agent = createAgent(
+    {
+      maxResponseSize: maxBytes,
+      webSocket: { maxPayloadSize: maxBytes },
+      connect: (target, done) =>
+        connect(target, (error, socket) => {
+          if (error) {
+            // A WebSocket does not say why it could not connect.
+            over.abort(error);
+            return done(error, null);
+          }
+          sockets.push(socket);
+          done(null, socket);
+        }),
+    },
+    over.signal,
+  );
   clock.sleep(timeoutMs, over.signal).then(
     () => over.abort(new Error(`no answer within ${humanDuration(timeoutMs)}`)),
     () => undefined,

@@ -1,7 +1,8 @@
-import { Agent, type buildConnector, request } from "undici";
+import { type buildConnector, request } from "undici";
 import { z } from "zod";
 import { type Clock, explain, jsonOf, LightsoutError, type Stop } from "#events";
 import { authorizationOf, type HttpLogin } from "../authorization.ts";
+import { createAgent } from "../http-client.ts";
 import { type Silences, silenceMs } from "./port.ts";
 
 /** How to reach an Alertmanager. */
@@ -36,7 +37,7 @@ const hints: Readonly<Record<number, string>> = {
 /** A client for the silences of Alertmanager 0.22 and later. It follows no redirect. */
 export function createSilences(server: Server, site: string, clock: Pick<Clock, "now">): Silences & { close: Stop } {
   const createdBy = `lightsout/${site}`;
-  const dispatcher = new Agent({ connect: server.connect, maxResponseSize: maxBytes });
+  const dispatcher = createAgent({ connect: server.connect, maxResponseSize: maxBytes });
   const headers = { "content-type": "application/json", ...authorizationOf(server) };
   /** How far Alertmanager's clock is ahead of ours. Silences end by its clock. */
   let aheadMs = 0;

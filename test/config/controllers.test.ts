@@ -123,6 +123,18 @@ test("a machine or a cluster that does not answer is no failure of a controller"
   expect(controllerHealth(rig.runtime).filter(isBroken)).toEqual([]);
 });
 
+test("a quorum-loss controller that is stuck is urgent, although the API is down and no call to it returns", async () => {
+  const { broken, rig } = await startAll();
+  rig.world.api.reachable = false;
+  await rig.clock.sleep(minutes);
+  const { cluster } = rig.ports;
+  for (const method of ["node", "nodes", "pods", "version", "now"]) cluster[method] = faults.hangs.run;
+  broken.set("quorum-loss reconcile", faults.hangs.run);
+  const entry = async () => (await listed(rig)).find(({ id }) => id === "controller/quorum-loss");
+  await rig.until("it is listed", async () => (await entry()) !== undefined, 10 * minutes);
+  expect(await entry()).toMatchObject({ severity: "urgent", what: expect.stringMatching(/hangs$/), why: faults.hangs.why });
+});
+
 test("the end of a store outage stores no entry of a controller", async () => {
   const rig = await startRig({ machines: [{ name: "a", gpus: 1 }] });
   const fix = failWrites(rig, "");

@@ -1,6 +1,7 @@
-import { Agent, request } from "undici";
+import { request } from "undici";
 import { z } from "zod";
 import { jsonOf, LightsoutError, readAll } from "#events";
+import { createAgent } from "../../http-client.ts";
 import { expiryOfToken, type KubeContext, readNamedFile } from "./kubeconfig.ts";
 
 type Settings = Readonly<Record<string, string | null | undefined>>;
@@ -47,7 +48,7 @@ async function renewed(settings: Settings, context: KubeContext, closed: AbortSi
     });
   if (!issuer.startsWith("https://")) throw failed("it has no TLS");
   const ca = data ? Buffer.from(data, "base64").toString("utf8") : file ? readNamedFile(context, file, "certificate") : undefined;
-  const dispatcher = new Agent({ connect: { ...(ca !== undefined && { ca }) } });
+  const dispatcher = createAgent({ connect: { ...(ca !== undefined && { ca }) } });
   const signal = AbortSignal.any([closed, AbortSignal.timeout(timeoutMs)]);
   const ask = async <Answer>(url: string, schema: z.ZodType<Answer>, form?: Record<string, string>): Promise<Answer> => {
     const headers = { "content-type": "application/x-www-form-urlencoded" };

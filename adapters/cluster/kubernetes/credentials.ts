@@ -1,7 +1,8 @@
 import { isIP } from "node:net";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
-import { Agent, buildConnector, type Dispatcher, ProxyAgent } from "undici";
+import { buildConnector, type Dispatcher } from "undici";
 import type { LightsoutError } from "#events";
+import { createAgent, createProxyAgent } from "../../http-client.ts";
 import { createAuthProvider } from "./auth-provider.ts";
 import { type Issued, runPlugin, unanswered } from "./exec-plugin.ts";
 import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
@@ -62,10 +63,10 @@ function connect({ cluster }: KubeContext, pems: ReturnType<typeof readPems>): D
   };
   // Load balancers drop a connection that has been silent for a minute.
   const socket = { keepAlive: true, keepAliveInitialDelay: 30_000 };
-  if (!proxy) return new Agent({ connect: { ...tls, ...socket } });
+  if (!proxy) return createAgent({ connect: { ...tls, ...socket } });
   const url = new URL(proxy);
-  if (url.protocol === "socks5:") return new Agent({ connect: socksConnector(url, buildConnector(tls), socket.keepAliveInitialDelay) });
-  return new ProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket });
+  if (url.protocol === "socks5:") return createAgent({ connect: socksConnector(url, buildConnector(tls), socket.keepAliveInitialDelay) });
+  return createProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket });
 }
 
 /** A handshake must not name an IP address (RFC 6066, section 3), so an address is only compared with the certificate. */

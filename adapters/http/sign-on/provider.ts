@@ -1,9 +1,11 @@
 // The only file that imports openid-client. Import it dynamically, so that a site without single sign-on never loads the library.
+
 import { createHmac } from "node:crypto";
 import * as oidc from "openid-client";
-import { Agent, fetch, type RequestInit } from "undici";
+import { fetch, type RequestInit } from "undici";
 import { cut, harmless, isObject, messageOf } from "#events";
 import { isConfidential } from "../../chat/keys.ts";
+import { createAgent } from "../../http-client.ts";
 import { ProblemError } from "../problem.ts";
 import type { Identity } from "./identity.ts";
 import type { SignOnSettings } from "./settings.ts";
@@ -67,11 +69,11 @@ export async function discover(settings: SignOnSettings, signal?: AbortSignal): 
 }
 
 function createFetch({ ca }: SignOnSettings, stop: AbortSignal | undefined): oidc.CustomFetch {
-  const dispatcher = new Agent({ allowH2: false, pipelining: 0, maxResponseSize: 2 ** 20, ...(ca && { connect: { ca: ca.reveal() } }) });
+  const connections = { pipelining: 0, maxResponseSize: 2 ** 20, ...(ca && { connect: { ca: ca.reveal() } }) };
   return async (url, options) => {
     if (!isConfidential(new URL(url))) throw new Error(`${url} does not use https`);
     const signal = AbortSignal.any([options.signal ?? [], stop ?? []].flat());
-    const reply = await fetch(url, { ...(options as RequestInit), dispatcher, signal });
+    const reply = await fetch(url, { ...(options as RequestInit), dispatcher: createAgent(connections, signal), signal });
     // The library classifies failures by the global Response, which is not undici's.
     return new Response((await reply.text()) || null, { status: reply.status, headers: [...reply.headers] });
   };

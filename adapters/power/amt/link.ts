@@ -55,15 +55,19 @@ export function createLink(options: HttpDevice): Link {
   let server: string | undefined;
 
   /** AMT closes idle connections without notice, so none is kept. */
-  const connected = <Result>(operation: string, work: (connection: Connection) => Promise<Result>) =>
-    governor.turn(operation, async () => {
-      const connection = createConnection({ machine, address, tls, timeouts, whenSilent });
-      try {
-        return await work(connection);
-      } finally {
-        await connection.close();
-      }
-    });
+  const connected = <Result>(operation: string, signal: AbortSignal | undefined, work: (connection: Connection) => Promise<Result>) =>
+    governor.turn(
+      operation,
+      async () => {
+        const connection = createConnection({ machine, address, tls, timeouts, whenSilent });
+        try {
+          return await work(connection);
+        } finally {
+          await connection.close();
+        }
+      },
+      signal,
+    );
 
   let transcribe: ReturnType<typeof createTranscriber> | undefined;
 
@@ -130,9 +134,10 @@ export function createLink(options: HttpDevice): Link {
   };
 
   return {
-    reader: (signal) => createReader(signal, (request) => connected(request.operation, (connection) => postLoggedIn(connection, request))),
+    reader: (signal) =>
+      createReader(signal, (request) => connected(request.operation, request.signal, (connection) => postLoggedIn(connection, request))),
     act: (permit, work) =>
-      connected(permit.verb, async (connection) => {
+      connected(permit.verb, permit.signal, async (connection) => {
         const reader = await createReader(permit.signal, (request) => postLoggedIn(connection, request));
         const write = async (operation: string, message: string) => {
           const { answer } = await post(connection, { operation, message, signal: permit.signal }, () => permit.gate());

@@ -126,22 +126,26 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     work: (signal: AbortSignal) => Promise<T>,
     afterwards?: () => unknown,
   ): Promise<T> =>
-    governor.turn(operation, async () => {
-      if (caller?.aborted || isClosed) throw givenUp(operation, caller?.reason ?? closed);
-      const mine = new AbortController();
-      const abort = () => mine.abort(caller?.reason);
-      running = mine;
-      caller?.addEventListener("abort", abort);
-      try {
-        return await work(mine.signal);
-      } catch (error) {
-        throw mine.signal.aborted && !(error instanceof DeviceError) ? givenUp(operation, mine.signal.reason) : error;
-      } finally {
-        caller?.removeEventListener("abort", abort);
-        running = undefined;
-        await afterwards?.();
-      }
-    });
+    governor.turn(
+      operation,
+      async () => {
+        if (caller?.aborted || isClosed) throw givenUp(operation, caller?.reason ?? closed);
+        const mine = new AbortController();
+        const abort = () => mine.abort(caller?.reason);
+        running = mine;
+        caller?.addEventListener("abort", abort);
+        try {
+          return await work(mine.signal);
+        } catch (error) {
+          throw mine.signal.aborted && !(error instanceof DeviceError) ? givenUp(operation, mine.signal.reason) : error;
+        } finally {
+          caller?.removeEventListener("abort", abort);
+          running = undefined;
+          await afterwards?.();
+        }
+      },
+      caller,
+    );
 
   return {
     use: (operation, privilege, caller, work) =>

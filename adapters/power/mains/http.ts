@@ -1,6 +1,7 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { DeviceError, jsonOf, type Permit, raceAbort, readAll } from "#events";
+import { DeviceError, jsonOf, type Permit, readAll } from "#events";
+import { connectUnlessAborted } from "../../http-client.ts";
 import { hostInUrl } from "../../url-host.ts";
 import { createConnector, type TlsCheck } from "../tls.ts";
 import { type RelayOptions, wrongLogin } from "./driver.ts";
@@ -44,19 +45,16 @@ export function createCaller(
   const connector = createConnector({ machine: target, tls, connectMs: timeoutMs });
   const connect = (over: AbortSignal) =>
     new Promise<Socket>((resolve, reject) => {
-      over.throwIfAborted();
       const protocol = "plain" in tls ? "http:" : "https:";
-      connector({ protocol, host, hostname: at.address, port: String(at.port) }, (error, socket) => {
+      connectUnlessAborted(connector, { protocol, host, hostname: at.address, port: String(at.port) }, over, (error, socket) => {
         if (!socket) return reject(error);
-        if (over.aborted) socket.destroy();
         resolve(socket.on("error", () => undefined));
       });
     });
 
   return async ({ body, headers, operation, path, permit, signal = permit?.signal }) => {
     const within = () => AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
-    const connecting = within();
-    const socket = await raceAbort(connect(connecting).catch(toError), connecting).catch(toError);
+    const socket = await connect(within()).catch(toError);
     if (socket instanceof Error) throw failed(socket, { target, operation, effect: "none" }, "no connection", whenSilent);
     try {
       await permit?.gate();

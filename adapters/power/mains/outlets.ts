@@ -63,25 +63,28 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
   const login = loginAt(device, settings);
   const relay = driver.open({ ...settings, port: outletPort(settings) }, { target, timeoutMs }, login);
 
-  const turn = <Result>(operation: string, work: () => Promise<Result>) =>
-    device.governor.turn(operation, async () => {
-      if (login.is === "rejected") throw wrongLogin(target, operation, "the device previously rejected this login");
-      try {
-        return await work();
-      } catch (error) {
-        // A device that restarts, a damaged datagram and a missing right look like a wrong secret. So one that has worked gets a second try.
-        if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") login.is = login.is === "accepted" ? "unproven" : "rejected";
-        throw error;
-      }
-    });
+  const turn = <Result>(operation: string, signal: AbortSignal | undefined, work: () => Promise<Result>) =>
+    device.governor.turn(
+      operation,
+      async () => {
+        if (login.is === "rejected") throw wrongLogin(target, operation, "the device previously rejected this login");
+        try {
+          return await work();
+        } catch (error) {
+          // A device that restarts, a damaged datagram and a missing right look like a wrong secret. So one that has worked gets a second try.
+          if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") login.is = login.is === "accepted" ? "unproven" : "rejected";
+          throw error;
+        }
+      },
+      signal,
+    );
 
   const read =
     <Result>(operation: string, work: (signal?: AbortSignal) => Promise<Result>) =>
     async (signal?: AbortSignal): Promise<Result> => {
       const about = { target, operation, effect: "none" } as const;
       const before = device.silence;
-      const reading = turn(operation, async () => {
-        signal?.throwIfAborted();
+      const reading = turn(operation, signal, async () => {
         const { silence } = device;
         if (silence && silence !== before)
           throw new DeviceError("LO_BMC_TIMEOUT", about, "the device does not answer", {
@@ -94,7 +97,6 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
           throw error;
         }
       });
-      reading.catch(() => undefined);
       return (signal ? raceAbort(reading, signal) : reading).catch((error: unknown) => {
         throw signal?.aborted && !(error instanceof DeviceError) ? new DeviceError("LO_BMC_TIMEOUT", about, "no answer in time") : error;
       });
@@ -119,7 +121,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
   const act = async (wanted: "on" | "off", permit: Permit): Promise<Receipt> => {
     admit(permit, machine, `mains-${wanted}`);
     const operation = `switch ${wanted}`;
-    return turn(operation, async () => {
+    return turn(operation, permit.signal, async () => {
       await checkDevice(operation, permit.signal);
       const { raw, state } = await readState(permit.signal);
       return state === wanted ? { did: "already", answer: raw } : { did: "sent", answer: await relay.set(wanted === "on", permit) };

@@ -29,7 +29,8 @@ export function createApi(options: HttpDevice): Api {
       authorization: `PVEAPIToken=${user}=${password}`,
       ...(request.body !== undefined && { "content-type": "application/json" }),
     };
-    const reply = await governor.turn(operation, () => http.exchange({ ...request, path: `/api2/json${request.path}`, headers }));
+    const exchange = () => http.exchange({ ...request, path: `/api2/json${request.path}`, headers });
+    const reply = await governor.turn(operation, exchange, request.signal);
     // Proxmox locks no token, so a rejected one stays in use until its file changes.
     const isRotated = reply.status === 401 && (token.renew() || token.current() !== password);
     if (isRotated && !request.changes) return send(request);

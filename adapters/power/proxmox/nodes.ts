@@ -35,6 +35,13 @@ export interface Nodes {
   read(vm: VmAccess, path: string, signal?: AbortSignal): Promise<{ readonly node: string; readonly data: unknown }>;
 }
 
+/** One request for the list of VMs, and how many callers wait for it. */
+interface Listing {
+  readonly done: Promise<void>;
+  readonly unwanted: AbortController;
+  callers: number;
+}
+
 /** While a node is down or a VM is missing, the cluster is listed at most this often. */
 const listAgainMs = 5000;
 const listMs = 30_000;
@@ -46,20 +53,32 @@ const listMs = 30_000;
 export function createNodes(clock: Clock): Nodes {
   let nodes = new Map<number, string>();
   let listedAt = Number.NEGATIVE_INFINITY;
-  let listing: Promise<void> | undefined;
+  let listing: Listing | undefined;
+
+  const startListing = (api: Api): Listing => {
+    const unwanted = new AbortController();
+    const done = listVms(api, AbortSignal.any([unwanted.signal, AbortSignal.timeout(listMs)])).then((vms) => {
+      nodes = new Map(vms.map(({ node, vmid }) => [vmid, node]));
+      listedAt = clock.mono();
+    });
+    return { done, unwanted, callers: 0 };
+  };
 
   const list = async (api: Api, signal: AbortSignal | undefined): Promise<void> => {
     signal?.throwIfAborted();
-    // Others wait for the same list, so it does not end with this caller's signal.
-    listing ??= listVms(api, AbortSignal.timeout(listMs))
-      .then((vms) => {
-        nodes = new Map(vms.map(({ node, vmid }) => [vmid, node]));
-        listedAt = clock.mono();
-      })
-      .finally(() => {
+    listing ??= startListing(api);
+    const shared = listing;
+    shared.callers += 1;
+    try {
+      await (signal ? raceAbort(shared.done, signal) : shared.done);
+    } finally {
+      shared.callers -= 1;
+      // Others may wait for the same list, so only the last caller ends its request.
+      if (shared.callers === 0) {
         listing = undefined;
-      });
-    return signal ? raceAbort(listing, signal) : listing;
+        shared.unwanted.abort();
+      }
+    }
   };
   const isOld = () => clock.mono() - listedAt >= listAgainMs;
 

@@ -1,4 +1,4 @@
-import { type Clock, DeviceError } from "#events";
+import { type Clock, DeviceError, raceAbort } from "#events";
 import { link, pathOf, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
@@ -51,7 +51,7 @@ export function createAuth(options: {
 
   // A login changes nothing on the machine, so it is retried after a broken connection and after `Retry-After`, like a read.
   const send = async (http: Http, request: JsonExchange): Promise<Reply> => {
-    const once = () => governor.turn("login", () => http.exchange(request));
+    const once = () => governor.turn("login", () => http.exchange(request), request.signal);
     for (let waits = 0; ; waits += 1) {
       const reply = await once().catch((error: unknown) => {
         if (brokeOff(error)) return once();
@@ -107,6 +107,15 @@ export function createAuth(options: {
     return target === undefined ? reply : send(http, { method: "POST", path: target, body, signal });
   };
 
+  /** Waits for the login of another request, whose deadline may be later. */
+  const join = (running: Promise<void>, signal: AbortSignal): Promise<void> =>
+    raceAbort(running, signal).catch((error: unknown) => {
+      if (error !== signal.reason) throw error;
+      throw new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation: "login", effect: "none" }, "no answer in time", {
+        cause: error,
+      });
+    });
+
   const refused = (reply: Reply): DeviceError => {
     const change = notesOf(reply.body).some((note) => note.key === "PasswordChangeRequired");
     return new DeviceError(
@@ -123,10 +132,11 @@ export function createAuth(options: {
     async headers(http, signal) {
       if (useBasic) return basic();
       if (!session) {
+        const isShared = pending !== undefined;
         pending ??= login(http, signal).finally(() => {
           pending = undefined;
         });
-        await pending;
+        await (isShared && signal ? join(pending, signal) : pending);
       }
       return session ? { "x-auth-token": session.token } : basic();
     },
@@ -149,7 +159,7 @@ export function createAuth(options: {
       const { location: path, token } = old;
       const signal = AbortSignal.timeout(logoutMs);
       await governor
-        .turn("logout", () => http.exchange({ method: "DELETE", path, headers: { "x-auth-token": token }, signal }))
+        .turn("logout", () => http.exchange({ method: "DELETE", path, headers: { "x-auth-token": token }, signal }), signal)
         // If the logout fails, the BMC ends the session after its idle timeout.
         .catch(() => undefined);
     },

@@ -58,10 +58,14 @@ export function createClient(
       let headers = await auth.headers(http, signal);
       let reply: Reply;
       try {
-        reply = await governor.turn(operation, () => {
-          headers = auth.refresh(headers);
-          return http.exchange({ method: "GET", path: where, headers, signal, maxBytes });
-        });
+        reply = await governor.turn(
+          operation,
+          () => {
+            headers = auth.refresh(headers);
+            return http.exchange({ method: "GET", path: where, headers, signal, maxBytes });
+          },
+          signal,
+        );
       } catch (error) {
         if (!brokeOff(error) || left.reset === 0) throw error;
         left.reset -= 1;
@@ -97,7 +101,8 @@ export function createClient(
       const operation = `${request.method} ${request.path}`;
       const send = (): Promise<Reply> => http.exchange({ ...request, headers: { ...login, ...headers }, changes: true });
       // An upload takes minutes. If it kept its turn, reads would time out and the BMC would seem dead.
-      const reply = await (request.upload ? governor.turn(operation, async () => undefined).then(send) : governor.turn(operation, send));
+      const inTurn = <Result>(work: () => Promise<Result>) => governor.turn(operation, work, request.signal);
+      const reply = await (request.upload ? inTurn(async () => undefined).then(send) : inTurn(send));
       if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },

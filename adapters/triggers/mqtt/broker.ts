@@ -50,8 +50,7 @@ export async function withBroker(
       : new LightsoutError("LO_MQTT", `${broker.url}: ${what}: ${harmless(explain(error) || codeOf(error))}`, { hint: hintFor(error) });
   const attempt = async (what: string, request: Promise<unknown>) => {
     const timer = setTimeout(() => lost.abort(failure(what, `no answer within ${humanDuration(answerMs)}`)), answerMs);
-    // `raceAbort` does not handle a later rejection of the request if the connection has already ended.
-    await Promise.race([raceAbort(request, ended), request])
+    await raceAbort(request, ended)
       .catch((error: unknown) => Promise.reject(failure(what, error)))
       .finally(() => clearTimeout(timer));
   };
