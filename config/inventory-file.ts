@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
-import { listed } from "#events";
+import { listed, nearest } from "#events";
 import { type Document, isRawMap, type Raw } from "./schema/document.ts";
 import { isPipe, readTrusted } from "./schema/file-access.ts";
 import { type Readings, readMachinesCsv, type Table } from "./schema/machines-csv.ts";

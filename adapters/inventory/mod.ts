@@ -1,4 +1,3 @@
-export { nearest } from "#events";
 export { normaliseHost } from "../url-host.ts";
 export { createInventory, finderOf } from "./inventory.ts";
 export { type ImportedNode, importNightwatch } from "./nightwatch.ts";

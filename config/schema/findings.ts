@@ -1,6 +1,6 @@
 import type { z } from "zod";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
+import { nearest } from "#events";
 import { machineDefaults } from "./machine.ts";
 import type { Finding } from "./problem.ts";
 

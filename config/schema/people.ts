@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { services } from "#adapters/chat/services.ts";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { duration } from "#adapters/quantities.ts";
 import { choice, named, secret, section, text } from "#adapters/values.ts";
+import { nearest } from "#events";
 
 const addresses = Object.fromEntries(Object.entries(services).map(([kind, { address }]) => [kind, optional(address)]));
 const accounts = Object.fromEntries(

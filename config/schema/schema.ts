@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { nearest, type Trust } from "#adapters/inventory/mod.ts";
+import type { Trust } from "#adapters/inventory/mod.ts";
 import { duration, whole } from "#adapters/quantities.ts";
 import { choice, path, Refused, type Secret, section, text, value, word } from "#adapters/values.ts";
-import { builtinEvents, type Duration, present } from "#events";
+import { builtinEvents, type Duration, nearest, present } from "#events";
 import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";

@@ -1,5 +1,5 @@
-import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
+import { nearest } from "#events";
 import { isRawMap, type Raw } from "./document.ts";
 import type { Finding } from "./problem.ts";
 import { isReference, type Referenced, Secret } from "./secret.ts";

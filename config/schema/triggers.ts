@@ -1,9 +1,8 @@
 import { z } from "zod";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { pin } from "#adapters/power/tls.ts";
 import { dataProblems, remoteDataProblems } from "#adapters/triggers/rules.ts";
 import { anyWord, baseUrl, like, named, path, Refused, secret, section, shown, text, user, value } from "#adapters/values.ts";
-import type { EventDefinition } from "#events";
+import { type EventDefinition, nearest } from "#events";
 import type { Finding } from "./problem.ts";
 
 const labelForm = /^[A-Za-z_]\w*$/;

@@ -1,7 +1,6 @@
 // What can be wrong with a function's file, and what to do about it.
 import { pathToFileURL } from "node:url";
-import { nearest } from "#adapters/inventory/mod.ts";
-import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError } from "#events";
+import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, nearest } from "#events";
 import { oldPortNames } from "#functions/compat/deprecated.ts";
 import { portNames } from "#functions/define.ts";
 import { triggerMistake } from "./function-triggers.ts";

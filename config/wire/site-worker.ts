@@ -1,6 +1,5 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
-import { nearest } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createNotify } from "#adapters/notify/notices.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
@@ -18,6 +17,7 @@ import {
   type GuardSources,
   type KnownMachines,
   LightsoutError,
+  nearest,
   type RuntimeLog,
   type Worker,
   type WorkerOptions,

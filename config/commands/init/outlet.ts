@@ -1,9 +1,8 @@
 import type { z } from "zod";
 import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { type AnyOutlet, outletName, placeOf } from "#adapters/power/mains/drivers.ts";
 import { createOutlets } from "#adapters/power/mains/outlets.ts";
-import { listed, present, shellWord } from "#events";
+import { listed, nearest, present, shellWord } from "#events";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
 import { type Answer, driverOf } from "./probe.ts";
 import { agrees, askFor, askName, noTerminal } from "./questions.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createInventory, type Machine, nearest } from "#adapters/inventory/mod.ts";
-import { explain } from "#events";
+import { createInventory, type Machine } from "#adapters/inventory/mod.ts";
+import { explain, nearest } from "#events";
 
 const machine = (name: string, more: Partial<Machine> = {}): Machine => ({
   name,

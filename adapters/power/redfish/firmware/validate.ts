@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import { nearest } from "../../../inventory/mod.ts";
+import { nearest } from "#events";
 import { at, type Fields, list, numeric, text } from "../../fields.ts";
 import type { BiosSettings, BiosValue } from "../../firmware/port.ts";
 import type { Registry } from "./registry.ts";
