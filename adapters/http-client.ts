@@ -1,7 +1,7 @@
 // Every HTTP client gets its connections here. By itself, undici ignores an abort while a request waits for its connection, and queues
 // further requests behind a connection that might speak HTTP/2. A silent server would then hold each call long past its deadline.
 import { Socket } from "node:net";
-import { Agent, buildConnector, Client, type Dispatcher, Pool, ProxyAgent } from "undici";
+import { Agent, buildConnector, Client, type Dispatcher, EnvHttpProxyAgent, Pool, ProxyAgent } from "undici";
 
 /** One connection, whose opening ends as soon as the request that waits for it is aborted. */
 class AbortableClient extends Client {
@@ -67,6 +67,15 @@ function createPool(origin: string | URL, options: Pool.Options, signal?: AbortS
  */
 export function createAgent(options: Agent.Options = {}, signal?: AbortSignal): Agent {
   return new Agent({ ...options, allowH2: false, factory: (origin, ofPool) => createPool(origin, ofPool, signal) });
+}
+
+/** Like `createAgent`, for `fetch` to a server outside the site. As Node's own `fetch` does, it uses `HTTPS_PROXY` if Node was told to. */
+export function createInternetAgent(signal: AbortSignal): Dispatcher {
+  const { NODE_OPTIONS = "", NODE_USE_ENV_PROXY } = process.env;
+  const usesProxy = NODE_USE_ENV_PROXY === "1" || [...process.execArgv, ...NODE_OPTIONS.split(" ")].includes("--use-env-proxy");
+  if (!usesProxy) return createAgent({}, signal);
+  const factory = (origin: string | URL, options: Pool.Options): Pool => createPool(origin, options, signal);
+  return new EnvHttpProxyAgent({ allowH2: false, factory, clientFactory: factory });
 }
 
 /** Like `createAgent`, through an HTTP proxy. */

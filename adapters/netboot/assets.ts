@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { fetch } from "undici";
 import { hourMs, LightsoutError, limitBytes, oneAtATimeByKey, readAll } from "#events";
 import { readText } from "../files/read.ts";
-import { createAgent } from "../http-client.ts";
+import { createInternetAgent } from "../http-client.ts";
 import type { CachedAsset } from "./port.ts";
 
 const assetPath = /^[A-Za-z0-9][A-Za-z0-9._-]*(\/[A-Za-z0-9][A-Za-z0-9._-]*)*$/;
@@ -146,7 +146,7 @@ async function download(url: string, path: string, part: string, signal: AbortSi
   const reply = await fetch(url, {
     headers: { "accept-encoding": "identity", ...(have > 0 && { range: `bytes=${have}-`, "if-range": etag }) },
     signal,
-    dispatcher: createAgent({}, signal),
+    dispatcher: createInternetAgent(signal),
   }).catch((error: unknown) => {
     throw failed(path, `${url} does not answer (${reason(error)})`, "Try again, or put the file into the cache", error);
   });
@@ -178,7 +178,7 @@ async function download(url: string, path: string, part: string, signal: AbortSi
 
 async function published(url: string, path: string, signal: AbortSignal): Promise<string> {
   const list = `${url.slice(0, url.lastIndexOf("/"))}/${sums}`;
-  const reply = await fetch(list, { signal, dispatcher: createAgent({}, signal) }).catch((error: unknown) => {
+  const reply = await fetch(list, { signal, dispatcher: createInternetAgent(signal) }).catch((error: unknown) => {
     throw failed(path, `${list} does not answer (${reason(error)})`, "Try again", error);
   });
   const text = await readAll(maxListBytes, reply.ok && reply.body ? reply.body : Readable.from([])).catch((error: unknown) => {

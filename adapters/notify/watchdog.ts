@@ -1,6 +1,6 @@
 import { fetch } from "undici";
 import { type EventStore, explain, LightsoutError, patienceMs, type Round, renderProblem, runController, type Stop } from "#events";
-import { createAgent } from "../http-client.ts";
+import { createInternetAgent } from "../http-client.ts";
 import type { Secret } from "../values.ts";
 import type { Audience } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
@@ -106,7 +106,7 @@ export const createHeartbeat = (url: Secret) => async (signal: AbortSignal) => {
     new LightsoutError("LO_HEARTBEAT", `${URL.parse(url.reveal())?.host || "Its address, which is not a URL,"} ${why}`, {
       hint: "Check notify.heartbeat",
     });
-  const dispatcher = createAgent({}, signal);
+  const dispatcher = createInternetAgent(signal);
   const response = await fetch(url.reveal(), { dispatcher, signal, redirect: "manual" }).catch(({ cause, name }: Error) => {
     throw fail(`does not answer (${(cause as NodeJS.ErrnoException | undefined)?.code ?? name})`);
   });
