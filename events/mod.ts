@@ -168,7 +168,7 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
-export { answerOrReason, ifAnswered, ignoreDeviceFailure } from "./readings.ts";
+export { answerOrReason, ifAnswered, ignoreDeviceFailure, onDeviceFailure } from "./readings.ts";
 export { createRecords, followBucket, type Records } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";

@@ -7,6 +7,12 @@ export function ignoreDeviceFailure(error: unknown): undefined {
   throw error;
 }
 
+/** For `catch`: like `ignoreDeviceFailure`, with another value than `undefined`. */
+export const onDeviceFailure =
+  <const Fallback>(fallback: Fallback) =>
+  (error: unknown): Fallback =>
+    ignoreDeviceFailure(error) ?? fallback;
+
 /**
  * Returns the result of `read`, or `undefined` if the device fails. `read` may also throw before it sends anything.
  *

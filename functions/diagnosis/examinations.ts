@@ -6,6 +6,7 @@ import {
   hardwareRecord,
   ifAnswered,
   isSameJson,
+  onDeviceFailure,
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -88,7 +89,7 @@ export function createExaminations(options: ExaminationOptions) {
     const { bootId, os } = await examineOs(machine, ports, clock.now(), signal, facts.node);
     const isUnasked = bootId !== undefined && (await notes.isUnasked(facts, bootId));
     const lacksGpus = lackOfGpus(symptomsOf(facts)) !== undefined || health?.draGpus !== undefined;
-    const draGpus = lacksGpus ? await ports.cluster.draGpus(machine.name, signal).catch(() => 0) : 0;
+    const draGpus = lacksGpus ? await ports.cluster.draGpus(machine.name, signal).catch(onDeviceFailure(0)) : 0;
     const dismissals = lacksGpus ? await bus.since(gpuFaultsDismissed, machine.name, 0) : [];
     if (signal.aborted) return;
     const isDismissed = dismissals.some(({ received }) => received >= (health?.trouble?.downSince ?? Number.POSITIVE_INFINITY));

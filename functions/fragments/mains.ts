@@ -5,6 +5,7 @@ import {
   DeniedError,
   type Json,
   milliseconds,
+  onDeviceFailure,
   RefusedError,
   type Step,
   TerminalError,
@@ -141,8 +142,8 @@ async function withdrawRevivalIfPowered(machine: string, step: Step, ports: Powe
 async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
   const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
     // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
-    const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));
-    const renewals = others && (await leasesOf(others, ports, signal).catch(() => null));
+    const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(onDeviceFailure(null)));
+    const renewals = others && (await leasesOf(others, ports, signal).catch(onDeviceFailure(null)));
     return { draws: before?.draws ?? false, hadCluster: others !== null, renewals };
   });
   const facts = ports.inventory.machine(machine);

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { freezeRequested, type Step, TerminalError } from "#events";
+import { freezeRequested, onDeviceFailure, type Step, TerminalError } from "#events";
 import type { PublicPorts } from "../define.ts";
 
 type Watching = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
@@ -38,7 +38,7 @@ export async function onlyItWentSilent(
   // One of the five minutes that the machine may stay off has passed already.
   if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;
   if (await renewed("every other node renews its lease again")) return true;
-  if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(() => false)))) return false;
+  if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(onDeviceFailure(false))))) return false;
   const reason = `${machine} reports Off, but another node stopped renewing its lease at the same time: the wrong machine may have lost power`;
   await undo?.();
   await step.emit("freeze everything", freezeRequested, { reason });

@@ -1,5 +1,5 @@
 import type { PodRemoval } from "#adapters/cluster/port.ts";
-import { type Duration, explain, type Permit, type Step, TerminalError, withTimeout } from "#events";
+import { type Duration, explain, ignoreDeviceFailure, onDeviceFailure, type Permit, type Step, TerminalError, withTimeout } from "#events";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
@@ -20,7 +20,7 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   // The taint removes the pods and attachments that show this. A cluster that does not answer must not keep the machine off.
   const usesCeph = await step.read(
     "check for Ceph fencing",
-    async (signal) => (await cluster.isFencedByCeph?.(machine, withTimeout(signal, requestsMs)).catch(() => false)) ?? false,
+    async (signal) => (await cluster.isFencedByCeph?.(machine, withTimeout(signal, requestsMs)).catch(onDeviceFailure(false))) ?? false,
   );
   const noteBlocklisted = (name: string): Promise<void> =>
     step.run(name, () => restrictions.fences?.noteBlocklisted(machine), { attempts: outageAttempts });
@@ -45,7 +45,7 @@ async function reportFailedTaint(machine: string, why: string, step: Step, { clu
     const message = `its volumes were not freed, because the out-of-service taint failed: ${why}`;
     await cluster
       .report(machine, { type: "Warning", reason: "LightsoutTaintFailed", message }, withTimeout(signal, requestsMs))
-      .catch(() => undefined);
+      .catch(ignoreDeviceFailure);
   };
   await step.run("report that its volumes were not freed", report, { attempts: outageAttempts });
 }
@@ -74,7 +74,7 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
     try {
       return await cluster.removeTerminatingPods?.(machine, () => mustBeOff(machine, ports, signal), signal);
     } catch (error) {
-      const signs = await os.signsOfLife(machine, stepSignal).catch(() => []);
+      const signs = await os.signsOfLife(machine, stepSignal).catch(onDeviceFailure([]));
       return { skipped: explain(error), isAlive: signs.some(({ answered }) => answered) };
     }
   };

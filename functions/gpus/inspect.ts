@@ -1,5 +1,15 @@
 import type { Talos } from "#adapters/os/port.ts";
-import { type Clock, createGpuRecords, DeviceError, dayMs, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
+import {
+  type Clock,
+  createGpuRecords,
+  DeviceError,
+  dayMs,
+  type EventStore,
+  ignoreDeviceFailure,
+  isSameJson,
+  type MachineGpus,
+  openFaults,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
@@ -89,7 +99,9 @@ export function createInspect({ clock, ports, store }: { store: EventStore; cloc
     const withLog = faults.some((fault) => !fault.ended && fault.repairs.length === 0 && clock.now() - lastAtOf(fault) < bmcMs);
     const [bmc, pods] = await Promise.all([
       readBmc(machine, { from, now: clock.now(), withLog }, { power: ports.power, store }, signal),
-      openFaults({ faults }).some(({ workloads }) => !workloads) ? ports.cluster.pods(machine, signal).catch(() => undefined) : undefined,
+      openFaults({ faults }).some(({ workloads }) => !workloads)
+        ? ports.cluster.pods(machine, signal).catch(ignoreDeviceFailure)
+        : undefined,
     ]);
     const users = pods?.filter((pod) => pod.risk === "gpu" && !pod.daemonSet && pod.phase === "Running");
     const workloads = users && [...new Set(users.map(({ name, namespace, owner }) => `${namespace}/${owner ?? name}`))].slice(0, 16);

@@ -1,5 +1,5 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
-import { alertsRecord, type EventStore, type GpuSign, type MachineGpus, stableId, withTimeout } from "#events";
+import { alertsRecord, type EventStore, type GpuSign, type MachineGpus, onDeviceFailure, stableId, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
 import { lacksOf, nodeWithGpus, startMs } from "./offered.ts";
@@ -88,7 +88,7 @@ export async function readBmc(
     const within = withTimeout(signal, bmcTimeoutMs);
     return (await power.of(machine, "to-show").eventLog({}, within)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
   };
-  const logged = withLog ? await read().catch(() => []) : [];
+  const logged = withLog ? await read().catch(onDeviceFailure([])) : [];
   const record = await alertsRecord.get(store, machine).catch(() => undefined);
   const sent = record?.alerts ?? [];
   // An entry of a BMC whose clock is wrong does not count.

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
-import { type Drill, holdsCovering, personText } from "#events";
+import { type Drill, holdsCovering, ignoreDeviceFailure, personText } from "#events";
 import { drillLapsed } from "../fleet/drills.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import type { MachineFacts } from "../fleet/status.ts";
@@ -30,7 +30,7 @@ export function waysWith(machine: Machine, can: WayFacts["can"], drill: Drill | 
 /** `waysWith` for what was last read of the machine. */
 export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
   const read = async () => ports.power.of(machine.name).capabilities();
-  return waysWith(machine, machine.bmc && (await read().catch(() => undefined)), await runtime.settings.drill(machine.name));
+  return waysWith(machine, machine.bmc && (await read().catch(ignoreDeviceFailure)), await runtime.settings.drill(machine.name));
 }
 
 /** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */

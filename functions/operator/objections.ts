@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Guard } from "#events";
+import { type Guard, ignoreDeviceFailure } from "#events";
 import type { ReasonKey } from "../readiness/rules/reasons.ts";
 import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
@@ -40,9 +40,9 @@ async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Prom
       { against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it, not force it off" },
     ];
   const power = ports.power.of(name);
-  const can = await power.capabilities().catch(() => undefined);
+  const can = await power.capabilities().catch(ignoreDeviceFailure);
   if (!can || can.has("prove-off") || silent.get(name)) return [];
-  if ((await power.identity().catch(() => undefined))?.configured !== undefined) return [];
+  if ((await power.identity().catch(ignoreDeviceFailure))?.configured !== undefined) return [];
   const reason = "its BMC cannot confirm that the machine is off, so Lightsout cannot fence it";
   return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "cannot-prove-off", reason }];
 }

@@ -1,5 +1,5 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
-import { explain, RefusedError, withTimeout } from "#events";
+import { explain, onDeviceFailure, RefusedError, withTimeout } from "#events";
 import type { PublicPorts } from "../define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
@@ -30,8 +30,8 @@ export async function lookBeforeCut(machine: string, ports: Looking, signal: Abo
   // A cluster that is down must not use up the time of the act.
   const soon = withTimeout(signal, clusterMs);
   const [others, ...watts] = await Promise.all([
-    servingNodes(machine, ports, soon).catch(() => null),
-    ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
+    servingNodes(machine, ports, soon).catch(onDeviceFailure(null)),
+    ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(onDeviceFailure(0))),
   ]);
   return { others, draws: others !== null && watts.every((one = 0) => one >= leakWatts) };
 }

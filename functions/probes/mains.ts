@@ -1,12 +1,12 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { answerOrReason, RefusedError } from "#events";
+import { answerOrReason, ignoreDeviceFailure, RefusedError } from "#events";
 import type { PublicPorts } from "../define.ts";
 import { type OutletIds, whyUnproven } from "../rules/mains.ts";
 
 /** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */
 export async function outletIds(machine: string, { mains }: Pick<PublicPorts, "mains">, signal?: AbortSignal): Promise<OutletIds> {
-  const idOf = async ({ deviceId, name }: Outlet) => [name, (await deviceId(signal).catch(() => undefined)) ?? null] as const;
+  const idOf = async ({ deviceId, name }: Outlet) => [name, (await deviceId(signal).catch(ignoreDeviceFailure)) ?? null] as const;
   return Object.fromEntries(await Promise.all(mains.outlets(machine).map(idOf)));
 }
 

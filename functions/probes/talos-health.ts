@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
-import { withTimeout } from "#events";
+import { onDeviceFailure, withTimeout } from "#events";
 import type { PublicTalos } from "../compat/public-ports.ts";
 import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth } from "../rules/talos-health.ts";
 
@@ -24,8 +24,8 @@ export async function readTalosHealth(talos: PublicTalos, role: Machine["role"],
   const isBooting = status.stage === "booting";
   const expectsEtcd = role === "control-plane" && isStarted({ status });
   const [listed, bootErrors, etcdFault] = await Promise.all([
-    talos.services?.(signal).catch(() => null),
-    isBooting ? talos.bootErrors?.(signal).catch(() => null) : undefined,
+    talos.services?.(signal).catch(onDeviceFailure(null)),
+    isBooting ? talos.bootErrors?.(signal).catch(onDeviceFailure(null)) : undefined,
     expectsEtcd ? talos.etcd.status(withTimeout(signal, etcdTimeoutMs)).then(memberFault, () => "etcd does not answer") : undefined,
   ]);
   const all = (listed ?? []).map(withoutArgumentValues);

@@ -46,7 +46,7 @@ export function lateRollbacks(
     async explain(machine, { running, wanted = "the new version" }) {
       const uptimeMs = await ports.talos.of(machine).uptimeMs(AbortSignal.timeout(readMs)).catch(ignoreDeviceFailure);
       if (uptimeMs !== undefined && uptimeMs < loggedMs) await clock.sleep(loggedMs - uptimeMs);
-      const cause = await readBootFailure(machine, ports, AbortSignal.timeout(readMs)).catch(() => undefined);
+      const cause = await readBootFailure(machine, ports, AbortSignal.timeout(readMs)).catch(ignoreDeviceFailure);
       const reason = `Talos rolled back to ${running} after the upgrade had ended: ${wanted} did not come up${cause ? ` (${cause})` : ""}`;
       const upgrades = new Set((await upgradesOf(machine)).map(({ run }) => run));
       await ledger.change(machine, (now) =>

@@ -1,5 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { answerOrReason, DeviceError, ifAnswered, ignoreDeviceFailure, LightsoutError, RunLostError, UnsupportedError } from "#events";
+import {
+  answerOrReason,
+  DeviceError,
+  ifAnswered,
+  ignoreDeviceFailure,
+  LightsoutError,
+  onDeviceFailure,
+  RunLostError,
+  UnsupportedError,
+} from "#events";
 
 const failing = (error) => () => {
   throw error;
@@ -14,7 +23,7 @@ const others = [new TypeError("x is not a function"), new Error("a bug"), new Li
 test.each(deviceFailures)("a device's failure becomes a value: $message", async (error) => {
   expect(await ifAnswered(failing(error))).toBeUndefined();
   expect(await answerOrReason(failing(error))).toBe(error.message);
-  expect(ignoreDeviceFailure(error)).toBeUndefined();
+  expect([ignoreDeviceFailure(error), onDeviceFailure(null)(error)]).toEqual([undefined, null]);
 });
 
 describe.each(others)("$name: $message", (error) => {
@@ -22,6 +31,7 @@ describe.each(others)("$name: $message", (error) => {
     await expect(ifAnswered(failing(error), AbortSignal.abort("done"))).rejects.toBe(error);
     await expect(answerOrReason(failing(error))).rejects.toBe(error);
     expect(() => ignoreDeviceFailure(error)).toThrow(error);
+    expect(() => onDeviceFailure(null)(error)).toThrow(error);
   });
 });
 
