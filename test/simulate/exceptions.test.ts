@@ -27,7 +27,7 @@ test.each(Object.keys(histories) as ExceptionName[])("the history of %s fails wi
   const { exceptions, story, violations } = await simulate(history, { settles });
   expect(violations, story.join("\n")).toEqual([]);
   expect(exceptions[name], story.join("\n")).toBeGreaterThan(0);
-  const strict = await simulate(history, { settles, without: name });
+  const strict = await simulate(history, { settles, without: name, endsAtViolation: true });
   expect(strict.violations, `Delete the exception if Lightsout no longer needs it.\n${story.join("\n")}`).not.toEqual([]);
 });
 

@@ -7,6 +7,6 @@ test.each(maintenanceSabotages)(
   async ({ happenings, invariant, sabotage }) => {
     const history = { seed: 1, days: 0.1, machines: 10, processes: 1, maintenance: true, happenings };
     expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
-    expect((await simulate(history)).violations).toEqual([]);
+    expect((await simulate(history, { endsAtRest: true })).violations).toEqual([]);
   },
 );

@@ -7,7 +7,7 @@ test.each(sabotages)("the judge finds a program that $does, within three seeds",
   const found = async () => {
     for (let seed = first; seed < first + 3; seed += 1) {
       const history = historyOf(seed, 1, false);
-      const [violation] = (await simulate(history, { only: invariant, sabotage })).violations;
+      const [violation] = (await simulate(history, { only: invariant, sabotage, settles: false })).violations;
       if (violation) return { history, end: Math.min(86_400, violation.at + 3600) };
     }
     throw new Error(`nothing was found wrong: ${invariant}`);
@@ -15,5 +15,5 @@ test.each(sabotages)("the judge finds a program that $does, within three seeds",
   const { history, end } = await found();
   // Without the sabotage, the same history must pass until an hour after that violation.
   const beginning = { ...history, days: end / 86_400, happenings: history.happenings.filter(({ at }) => at < end) };
-  expect((await simulate(beginning, { only: invariant })).violations).toEqual([]);
+  expect((await simulate(beginning, { only: invariant, settles: false })).violations).toEqual([]);
 });

@@ -64,7 +64,7 @@ export const sabotages: readonly Sabotaged[] = [
   {
     does: "cuts whatever was lost once",
     invariant: "no recovery cuts a machine that shows a sign of life",
-    first: 1,
+    first: 3,
     sabotage: { ...without("lost"), functions: instead(hasty) },
   },
   {

@@ -19,6 +19,8 @@ export interface Scene {
   reload(process: Process): void;
   /** Runs `work` after a delay, unless the history has ended by then. */
   later(seconds: number, work: () => void): void;
+  /** Whether work that was given to `later` is still to come. */
+  isPending(): boolean;
   /** How often Lightsout was upgraded. Each time, the processes that start later have a new revision of every function. */
   upgrades: number;
   /** While true, every request is sent three times, as if its responses were lost. */

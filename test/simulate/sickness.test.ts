@@ -7,9 +7,13 @@ import { simulate } from "./simulation.ts";
 
 const sick = (what, nth = 0) => happening(600, what, "worker-1", 3600, nth);
 
+/** Several sabotages share a history, which is played only once without them. */
+const results = new Map();
+
 /** The story until the simulation repairs what is left. */
 async function storyOf(history) {
-  const { story, violations } = await simulate(history);
+  if (!results.has(history)) results.set(history, await simulate(history));
+  const { story, violations } = results.get(history);
   expect(violations, story.join("\n")).toEqual([]);
   return story.join("\n").split("everything that was broken is repaired")[0];
 }
@@ -59,14 +63,14 @@ const forgetful = {
 };
 const tooFar = "no repair goes further than its pool allows, unless somebody agrees";
 const deadKubelet = withSick([sick("its kubelet dies", 3)], { days: 0.04 });
-const fullDisk = (days) => withSick([sick("its disk is full")], { days });
+const fullDisk = withSick([sick("its disk is full")], { days: 0.04 });
 
 test.for([
   ["says that a machine is down, but not why", namesItsCause, listing({ what: "worker-1 is down", why: "" }), deadKubelet],
-  ["offers a command that does not exist", adviceWorks, offering("lightsout mend worker-1"), fullDisk(0.04)],
-  ["offers an order that is refused", adviceWorks, offering("lightsout gpus repair worker-1"), fullDisk(0.04)],
-  ["offers a wipe first", adviceWorks, offering("lightsout rebuild worker-1"), fullDisk(0.04)],
-  ["offers what never helps", adviceWorks, offering("lightsout power on worker-1"), fullDisk(0.15)],
+  ["offers a command that does not exist", adviceWorks, offering("lightsout mend worker-1"), fullDisk],
+  ["offers an order that is refused", adviceWorks, offering("lightsout gpus repair worker-1"), fullDisk],
+  ["offers a wipe first", adviceWorks, offering("lightsout rebuild worker-1"), fullDisk],
+  ["offers what never helps", adviceWorks, offering("lightsout power on worker-1"), { ...fullDisk, days: 0.15 }],
   ["restarts a kubelet in a pool that only reports", tooFar, allowing("restart"), deadKubelet],
   [
     "reboots in a pool that allows only restarts",

@@ -37,7 +37,8 @@ test("the same seed is the same story, to the second", async () => {
 
 test.each([0, 1, 2, 3, 4])("a GPU that fails without an Xid is repaired or set aside, variant %i", async (nth) => {
   const happenings = [happening(600, "a GPU fails without an Xid", "worker-1", 60, nth)];
-  const { acts, story, violations } = await simulate({ seed: 1, days: 0.1, machines: 10, processes: 1, gpus: true, happenings });
+  const history = { seed: 1, days: 0.1, machines: 10, processes: 1, gpus: true, happenings };
+  const { acts, story, violations } = await simulate(history, { endsAtRest: true });
   expect(violations, story.join("\n")).toEqual([]);
   expect(acts).toBeGreaterThan(0);
 });

@@ -7,6 +7,8 @@ export interface Story {
   fact(process: string, run: RunName, fact: Fact): void;
   note(process: string, level: string, message: string): void;
   lines(): readonly string[];
+  /** When something last happened, including repeated lines that were left out. */
+  lastToldAt(): number;
 }
 
 /** The journal entries that the story shows: a run's start, questions, waits, acts and end. */
@@ -34,7 +36,9 @@ const pauseMs = 20 * 60_000;
 export function createStory(now: () => number, onLine?: (line: string) => void): Story {
   const lines: string[] = [];
   const before = new Map<string, { readonly times: number; readonly at: number }>();
+  let lastToldAt = 0;
   const tell: Story["tell"] = (who, what) => {
+    lastToldAt = now();
     // Print a repeated line at most three times.
     const alike = what.replace(/[0-9a-f]{6,}|\d{4}-\S+Z/g, "");
     const last = before.get(alike);
@@ -51,6 +55,7 @@ export function createStory(now: () => number, onLine?: (line: string) => void):
     },
     note: (process, level, message) => tell(process, `(${level}) ${message}`),
     lines: () => lines,
+    lastToldAt: () => lastToldAt,
   };
 }
 
