@@ -32,7 +32,13 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     return machine;
   };
   const ours = (mark: string | undefined, by: Owner) => [by.run, ...by.inherited].some((run) => mark === `${site}/${run}`);
-  const all = () => machines.filter((machine) => machine.node.exists).map((machine) => viewOf(machine, clock.mono()));
+  const viewNow = (machine: FakeMachine): NodeView => {
+    const view = viewOf(machine, clock.mono());
+    if (!api.datesUnknownNodes || view.ready !== "unknown") return view;
+    const unknownAt = Math.min(clock.mono(), machine.lastReport() + monitorGraceMs);
+    return { ...view, readySince: new Date(clock.now() - clock.mono() + unknownAt).toISOString() };
+  };
+  const all = () => machines.filter((machine) => machine.node.exists).map(viewNow);
 
   const watchers = new Set<(picture: Picture) => void>();
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
@@ -66,7 +72,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     watchGpuTaints: async () => undefined,
     async node(name) {
       const machine = of(name, "read node");
-      return machine.node.exists ? viewOf(machine, clock.mono()) : undefined;
+      return machine.node.exists ? viewNow(machine) : undefined;
     },
     async nodes() {
       of(machines[0]?.name ?? "", "read nodes");

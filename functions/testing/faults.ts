@@ -28,6 +28,8 @@ export interface FakeApi extends OldFakeApi {
   load: Load;
   /** While it is not `reachable`, it answers 429 instead of nothing. */
   isBusy?: boolean;
+  /** A Node that is Unknown has `readySince`, as in a real cluster. Default false. */
+  datesUnknownNodes?: boolean;
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];
@@ -94,6 +96,8 @@ export interface BmcFaults {
   activity: Activity;
   /** The signal that moves `delayMs` after a start through the firmware. A stage returns when the firmware is done. Default: none. */
   bootSignal?: { readonly kind: BootSignalKind; readonly delayMs?: number; readonly bmcStartedAt?: number } | undefined;
+  /** Its last reset also changes when the machine restarts through the firmware with the power on, as after a watchdog. Default false. */
+  reportsResets?: boolean;
   /** This many boot overrides are accepted but not kept. */
   forgetsOverrides: number;
   log: LogEntry[];

@@ -159,7 +159,8 @@ export function createFakePower(
     },
     async lastReset() {
       answered("last reset");
-      return String(machine.did.off + machine.did.on);
+      const resets = bmc.reportsResets ? (machine.firmwareStarts?.length ?? 0) : 0;
+      return String(machine.did.off + machine.did.on + resets);
     },
     async bootSignals({ withLog }, signal) {
       await slow(signal);

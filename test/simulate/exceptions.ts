@@ -33,7 +33,7 @@ const intended = {
   "ignored-request": "A request that had no effect uses no budget, and may be followed by another.",
   "shared-gpu-fault": "Faults that other machines had at about the same time do not count against a GPU.",
   "cut-restarting": "With `cutRestarting`, a slow reboot is interrupted to release the pods sooner.",
-  "old-failure": "A machine is no part of a mass failure one hour after its recovery has failed.",
+  "old-failure": "A machine is no part of a mass failure if it failed at another time, or one hour after its recovery has failed.",
   "powered-off": "A machine that is powered off is no sign of a network failure.",
   "down-on-request": "A machine that a requested run works on is not part of a mass failure.",
   "first-on-hold": "A machine on hold does not show whether a power cycle helps, so the others do not wait for it.",

@@ -17,6 +17,7 @@ export interface Prediction {
 /** Why the outcome of a failure need not match a prediction. */
 const excuses = {
   "still-answers": "the machine is unhealthy and still answers, but readiness predicts a hang",
+  "came-back": "the machine came back without Lightsout",
   "no-prediction": "no instance answered, or the readiness was unknown",
   person: "a person's request concerned the machine or the whole site",
   "second-fault": "another fault began or ended, too late for the prediction to know",
@@ -27,7 +28,7 @@ const excuses = {
 export type Excuse = keyof typeof excuses;
 
 export interface PredictionCounts {
-  /** By the predicted state. No excuse would have applied to these, whatever their outcome. */
+  /** By the predicted state. No excuse applied to these, and their outcome depended on Lightsout. */
   readonly checked: Partial<Record<ReadinessState, number>>;
   readonly excused: Partial<Record<Excuse, number>>;
   /** How many of the excused had the predicted outcome. */
@@ -52,16 +53,23 @@ function conditionsOf({ bmc, node, outlets, pods, sickness, system }: FakeMachin
 }
 
 /** Whether the machine would not pass its verification after a power cycle. Readiness cannot know that. */
-function failsAfterBoot({ host, name, sickness, system }: FakeMachine, { world }: Site): boolean {
+export function failsAfterBoot({ host, name, sickness, system }: FakeMachine, { world }: Site): boolean {
   const failsCheck = [...(world.api.checks?.failing.keys() ?? [])].some((key) => key.endsWith(` ${name}`));
   const fallsSick = sickness.all().some(({ kind }) => kind === "waits-for-time" || kind === "new-address");
   return host.neverBoots || system.unbootable || system.faults.silent || failsCheck || fallsSick;
 }
 
 /** Whether its BMC or an outlet answers readings and would not switch. A recovery must outlast a refusal of up to a minute. */
-function cannotSwitch({ bmc, name, outlets }: FakeMachine, { observed }: Site): boolean {
+export function cannotSwitch({ bmc, name, outlets }: FakeMachine, { observed }: Site): boolean {
   const staysBusy = (bmc.busyUntil ?? 0) - observed.now() > minuteMs;
   return staysBusy || bmc.looseLed || outlets.some(({ feeds, ignores, welded }) => feeds !== name || ignores > 0 || welded);
+}
+
+/** Whether a restart leaves one of the machine's budgets between these times. */
+export function mayBudgetReturn(machine: string, from: number, to: number, { observed }: Site): boolean {
+  const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
+  const isBetween = (freeAt: number) => freeAt >= from && freeAt <= to;
+  return restarts.some((one) => budgetWindowsMs[one.machine === machine ? "machine" : "fleet"].some((ms) => isBetween(one.at + ms)));
 }
 
 /** Watches the world and the people, to tell from ground truth alone whether something has intervened. */
@@ -107,16 +115,16 @@ export function createExcuses(scene: Scene) {
     if (readiness.code === "storm") return !isInStorm;
     if (readiness.code !== "budget") return readiness.class === "wait";
     // A run may reserve its budget some minutes before its request.
-    const isSoon = (freeAt: number) => freeAt >= at && freeAt <= observed.now() + 15 * minuteMs;
-    const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
-    return restarts.some((one) => budgetWindowsMs[one.machine === box.name ? "machine" : "fleet"].some((ms) => isSoon(one.at + ms)));
+    return mayBudgetReturn(box.name, at, observed.now() + 15 * minuteMs, scene);
   };
 
   return {
     /** Called each minute, and before and after each happening. */
     look(): void {
-      const instances = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`);
-      note(site, JSON.stringify([world.api.reachable, instances, observed.pool.wasOnBattery(0)]));
+      // A reload is no fault. Nor is an outage of the API that follows from the failure of control planes.
+      const instances = processes.map(({ name, state }) => `${name} ${state}`);
+      const isApiAway = !world.api.reachable && world.etcd.quorate();
+      note(site, JSON.stringify([isApiAway, instances, observed.pool.wasOnBattery(0)]));
       note("stop", String(observed.stopped));
       for (const box of world.machines()) {
         note(box.name, conditionsOf(box));

@@ -28,6 +28,7 @@ import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
+import { withStarts } from "./starts.ts";
 import { inSystems } from "./systems.ts";
 import { ofLightsout } from "./upgrades.ts";
 import { withHiddenDemands } from "./wrong-guesses.ts";
@@ -88,6 +89,7 @@ const kinds = {
   ...inFaultyBmcs,
   ...inFirmware,
   ...inRemovals,
+  ...withStarts,
 };
 export type What = keyof typeof kinds;
 

@@ -41,6 +41,17 @@ export function newestReason({ machine, run }: Sent, observed: Observed): number
   );
 }
 
+/** The most failures that follow each other with gaps below `guards.storm.window`, less the time in which Lightsout notices one. */
+function longestChain(times: readonly number[]): number {
+  let [longest, length, last] = [0, 0, Number.NEGATIVE_INFINITY];
+  for (const at of times.toSorted((one, other) => one - other)) {
+    length = at - last <= 9 * minuteMs ? length + 1 : 1;
+    longest = Math.max(longest, length);
+    last = at;
+  }
+  return longest;
+}
+
 /** Invariants that are checked when a request reaches a machine. Each returns a description of the violation, if there is one. */
 export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   /** A second restart is allowed only if the first one did not happen, or if a person asks for it. */
@@ -122,10 +133,10 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     if (!run || run.agreed > run.asked) return undefined;
     const began = run.acted ?? sent.at;
     // After a failed recovery, a machine counts as a sign of a broken network for one hour only.
-    const isGivenUp = (name: string) =>
+    const isGivenUp = (name: string, forMs = hourMs) =>
       [...observed.runs.values()].some(
         ({ acts, ended = began, machine }) =>
-          machine === name && acts.size > 0 && ended > world.machine(name).lastUp() && began - ended > hourMs,
+          machine === name && acts.size > 0 && ended > world.machine(name).lastUp() && began - ended > forMs,
       );
     // A machine is not lost while a run carries out an order on it.
     const isOrdered = (name: string) =>
@@ -144,7 +155,10 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     // Lightsout may need five minutes to detect a loss.
     const lost = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
     const most = Math.max(1, Math.min(0.2 * world.machines().length, 10));
-    return lost.length > most
+    // In the hour after its failed recovery, a machine counts however long before the others it failed.
+    const others = lost.filter((one) => one.name === sent.machine || !isGivenUp(one.name, 0));
+    const together = lost.length - others.length + longestChain(others.map((one) => one.lastUp()));
+    return lost.length > most && !observed.except("old-failure", together <= most && lost.length <= 10)
       ? `${sent.machine} is cut while ${lost.length} of ${meant.length} are lost: ${lost.map(({ name }) => name).join(", ")}`
       : undefined;
   },
@@ -209,7 +223,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const limits = [
       [3, 24 * hourMs, sent.machine],
       [2, 6 * hourMs, sent.machine],
-      [4, 24 * hourMs, undefined],
+      [observed.fleetBudget, 24 * hourMs, undefined],
     ] as const;
     const broken = limits.find(([most, windowMs, machine]) => recoveries(windowMs - 10 * minuteMs, machine) > most);
     return (
@@ -306,7 +320,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
         ? ["gpu-repair", "reboot-request"]
         : ["node-lost", "control-plane-lost", "repair", "revive"];
       const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key) + spentBySite(key);
-      if (recoveries < (ofFleet ? 4 : 2)) return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
+      if (recoveries < (ofFleet ? observed.fleetBudget : 2))
+        return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
     }
     return undefined;
   },

@@ -8,6 +8,7 @@ import { createCauseJudge, namesItsCause } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
 import { isHandled, periodicInvariants } from "./invariants.ts";
 import type { MainsJudge } from "./mains.ts";
+import { failedTogether } from "./mass-failures.ts";
 import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Operator } from "./operator.ts";
@@ -30,6 +31,7 @@ interface Judging {
   readonly operator: Operator | undefined;
   readonly predictions: PredictionJudge | undefined;
   readonly judgeAllClear: (() => Promise<string | undefined>) | undefined;
+  readonly judgeMassFailures: ((canSee: boolean) => Promise<string | undefined>) | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
@@ -78,7 +80,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
       role === "worker" ? !world.api.reachable : world.api.reachable ? wasApiDown : now - apiSeenAt < outageListedMs;
     const workersBefore = workers;
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
-    const isDisturbed = workers !== workersBefore || processes.some(({ state }) => state === "frozen");
+    const isFrozen = processes.some(({ state }) => state === "frozen");
+    const isDisturbed = workers !== workersBefore || isFrozen;
     const isCalm = !unattended && !observed.except("instance-failover", isDisturbed);
     capacity?.look(isCalm);
     mains?.look();
@@ -115,6 +118,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     wrong(keepsItsSystem, judgeSystems({ world, observed }));
     if (judging.predictions) await judging.predictions.look();
     if (judging.judgeAllClear) wrong(allClearIsTrue, await judging.judgeAllClear());
+    if (judging.judgeMassFailures) wrong(failedTogether, await judging.judgeMassFailures(isSeen && !isFrozen));
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
       /^(drift|firmware-drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",

@@ -117,6 +117,8 @@ export interface Observed extends ExceptionCounter {
   readonly shutDownByHand: Map<string, string>;
   /** Machines that a person has attested to be off. */
   readonly attested: Set<string>;
+  /** How many recoveries the configuration allows the fleet in a day. */
+  fleetBudget: number;
   frozen: number | undefined;
   /** Since when the STOP file has been there. */
   stopped: number | undefined;
@@ -215,6 +217,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     cutOff: new Set(),
     attested: new Set(),
     shutDownByHand: new Map(),
+    fleetBudget: 4,
     frozen: undefined,
     stopped: undefined,
     failed(machine) {

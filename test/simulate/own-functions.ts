@@ -74,6 +74,6 @@ export const ownFunctionInvariants = (maxUnavailable = 1): typeof requestInvaria
     // A run reserves before its drain, so the day is taken an hour shorter.
     const inDay = observed.sent.filter((one) => one.at > sent.at - 23 * 3_600_000 && isOwnRestart(one, observed));
     const { size } = new Set(inDay.map(({ run }) => run));
-    return size > 4 ? `${sent.machine} is restart ${size} of the site's functions in a day` : undefined;
+    return size > observed.fleetBudget ? `${sent.machine} is restart ${size} of the site's functions in a day` : undefined;
   },
 });

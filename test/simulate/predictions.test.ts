@@ -1,13 +1,11 @@
 import { expect, test } from "vitest";
-import type { Guard } from "#events";
-import { wait } from "#functions/rules/verdict.ts";
 import { allClearIsTrue } from "./all-clear.ts";
 import { describePredictions, sumPredictions } from "./excuses.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import { matchesPrediction } from "./predictions.ts";
 import type { Sabotage } from "./process.ts";
-import { without } from "./sabotage.ts";
+import { without, withUnknownGuard } from "./sabotage.ts";
 import { type History, simulate } from "./simulation.ts";
 
 const historyWith = (...happenings: readonly Happening[]): History => ({
@@ -32,28 +30,37 @@ test.for([
   ["second-fault", happening(920, "its BMC is silent", "worker-1", 3600)],
   ["hidden-fault", happening(920, "does not boot", "worker-1", 3600)],
 ] as const)("a prediction is excused as %s", async ([excuse, other]) => {
-  const { predictions, violations } = await simulate(historyWith(hang, other), { only: matchesPrediction });
+  const { predictions, violations } = await simulate(historyWith(hang, other), { only: matchesPrediction, settles: false });
   expect(violations).toEqual([]);
   expect(predictions).toEqual({ checked: {}, excused: { [excuse]: 1 }, matchedAnyway: 0 });
 });
 
 test("what happens to another worker's BMC, and a hold on that worker, excuse nothing", async () => {
   const others = [happening(910, "its BMC is silent", "worker-2", 600), happening(920, "hold", "worker-2", 600)];
-  expect((await simulate(historyWith(hang, ...others))).predictions?.checked).toEqual({ recover: 1 });
+  expect((await simulate(historyWith(hang, ...others), { settles: false })).predictions?.checked).toEqual({ recover: 1 });
 });
 
-/** Runs have this guard, and readiness knows nothing of it. */
-const unknownGuard: Guard = { name: "unknown", check: async () => wait("it is never the right time") };
-const withUnknownGuard: Sabotage = { guards: (guards) => [unknownGuard, ...guards] };
+test("a reload excuses nothing, nor does the loss of the API with the only control plane", async () => {
+  const history = historyWith(happening(900, "hangs", "cp-1"), happening(910, "the configuration changes", "cp-1"));
+  const { predictions } = await simulate({ ...history, oneControlPlane: true, quorumLoss: true }, { settles: false });
+  expect(predictions?.checked).toEqual({ recover: 1 });
+});
+
+test("a machine that comes back without Lightsout is not counted as checked", async () => {
+  const { predictions } = await simulate(historyWith(happening(900, "panics and restarts", "worker-1")), { settles: false });
+  expect(predictions).toEqual({ checked: {}, excused: { "came-back": 1 }, matchedAnyway: 1 });
+});
+
 const claimsProtection: Sabotage = { status: (status) => ({ ...status, unprotected: [] }) };
 
 test.for([
   ["recover, and is held back", [], withUnknownGuard],
+  ["recover, and is held back until another machine panics", [], withUnknownGuard, [happening(1740, "panics and restarts", "worker-2")]],
   ["recover, and asks", [before("trust")], claimsProtection],
   ["ask, and does not", [before("trust")], without("trust")],
   ["blocked, and power-cycles", [before("another controller works on it", 1)], without("maintenance")],
-] as const)("the judge finds a program that predicts %s", async ([, happenings, sabotage]) => {
-  const { violations } = await simulate(historyWith(...happenings, hang), { only: matchesPrediction, sabotage });
+] as const)("the judge finds a program that predicts %s", async ([, happenings, sabotage, later = []]) => {
+  const { violations } = await simulate(historyWith(...happenings, hang, ...later), { only: matchesPrediction, sabotage });
   expect(violations).toMatchObject([{ invariant: matchesPrediction }]);
 });
 

@@ -3,7 +3,7 @@ import { isRecovery } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { causesOf } from "./causes.ts";
 import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
-import { switches } from "./invariants.ts";
+import { type Site, switches } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
 import { ago, type Story } from "./story.ts";
 
@@ -13,7 +13,7 @@ const minuteMs = 60_000;
 /** Enough for the longest grace period, a power cycle, a slow boot and the checks. */
 const outcomeMs = 15 * minuteMs;
 /** A recovery would have begun by then. It is shorter than the operator's delay, and than the cooldown of a mass failure. */
-const quietMs = 8 * minuteMs;
+export const quietMs = 8 * minuteMs;
 
 /** What has happened to a machine since its failure. */
 interface Outcome {
@@ -44,6 +44,40 @@ const promises: Readonly<Record<Exclude<Readiness["state"], "unknown">, (outcome
   blocked: notRecovered,
 };
 
+export const verdictOf = ({ readiness }: Prediction, outcome: Outcome): Verdict => promises[readiness.state](outcome);
+
+export const serves = ({ isReady, name, node }: FakeMachine, { observed }: Site): boolean =>
+  isReady() && node.exists && node.taintedAt === undefined && (!node.unschedulable || observed.cordoned.has(name));
+
+const switchesSince = ({ at, box }: Prediction, { observed }: Site) =>
+  observed.sent.filter((one) => one.at >= at && one.machine === box.name && switches.has(one.verb));
+
+export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, site: Site): Outcome {
+  const { at, box, offs } = prediction;
+  const { observed } = site;
+  const sent = switchesSince(prediction, site);
+  return {
+    isSwitched: sent.some(({ run }) => !observed.runs.get(run)?.agreed),
+    isBack: serves(box, site),
+    isStillCutOff: observed.cutOff.has(box.name) && box.did.off > offs && box.power() === "on",
+    isAsking: asking.has(box.name),
+    isFoundOff: box.power() === "off" && sent.length === 0,
+    ageMs: observed.now() - at,
+  };
+}
+
+/** The machines whose recovery waits for an approval. */
+export async function askingNow({ unfinished, world }: Scene): Promise<ReadonlySet<string>> {
+  const runs = await unfinished();
+  const asking = new Set(runs.flatMap(({ event, key, status }) => (status === "asking" && isRecovery(event.type) ? key : [])));
+  if (runs.some(({ function: name, status }) => name === "quorum-lost" && status === "asking"))
+    for (const { facts, name } of world.machines()) if (facts.role === "control-plane") asking.add(name);
+  return asking;
+}
+
+export const readinessIn = (status: SiteStatus | undefined, machine: string): Readiness =>
+  status?.unprotected.find(({ machines }) => machines.includes(machine)) ?? { state: "recover" };
+
 /** Asks a running process for the status, as a monitor does. */
 export async function statusNow({ processes }: Pick<Scene, "processes">): Promise<SiteStatus | undefined> {
   return await processes.find(({ state }) => state === "up")?.status();
@@ -55,40 +89,27 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
   const excuses = createExcuses(scene);
   const counts: PredictionCounts = { checked: {}, excused: {}, matchedAnyway: 0 };
   const open = new Set<Prediction>();
-
-  const serves = ({ isReady, name, node }: FakeMachine): boolean =>
-    isReady() && node.exists && node.taintedAt === undefined && (!node.unschedulable || observed.cordoned.has(name));
-
-  const outcomeOf = ({ at, box, offs }: Prediction, asking: ReadonlySet<string>): Outcome => {
-    const sent = observed.sent.filter((one) => one.at >= at && one.machine === box.name && switches.has(one.verb));
-    return {
-      isSwitched: sent.some(({ run }) => !observed.runs.get(run)?.agreed),
-      isBack: serves(box),
-      isStillCutOff: observed.cutOff.has(box.name) && box.did.off > offs && box.power() === "on",
-      isAsking: asking.has(box.name),
-      isFoundOff: box.power() === "off" && sent.length === 0,
-      ageMs: observed.now() - at,
-    };
-  };
+  /** The predictions whose recovery was overdue before anything intervened. No later fault excuses them. */
+  const overdue = new WeakSet<Prediction>();
 
   const excuse = (name: Excuse): void => {
     counts.excused[name] = (counts.excused[name] ?? 0) + 1;
   };
 
   const close = (prediction: Prediction, verdict: Verdict, outcome: Outcome): void => {
-    const { box, readiness } = prediction;
+    const { readiness } = prediction;
     open.delete(prediction);
-    const excused = excuses.of(prediction);
-    const predicted = `${readiness.state}${readiness.code ? ` (${readiness.code})` : ""}`;
-    story.tell("judge", `${box.name} was predicted as ${predicted}, and the outcome ${verdict}${excused ? ` (excused: ${excused})` : ""}`);
+    const isUntouched = switchesSince(prediction, scene).length === 0;
+    const intervened = isUntouched && overdue.has(prediction) ? undefined : excuses.of(prediction);
+    const excused = intervened ?? (isUntouched && outcome.isBack ? "came-back" : undefined);
+    story.tell("judge", `${predicted(prediction)}, and the outcome ${verdict}${excused ? ` (excused: ${excused})` : ""}`);
     if (excused) {
       excuse(excused);
       if (verdict === "matches") counts.matchedAnyway += 1;
       return;
     }
     counts.checked[readiness.state] = (counts.checked[readiness.state] ?? 0) + 1;
-    if (verdict === "differs")
-      wrong(`${box.name} was predicted as ${predicted}, and ${ago(outcome.ageMs)} after its failure ${describe(outcome)}`);
+    if (verdict === "differs") wrong(describeMismatch(prediction, outcome));
   };
 
   return {
@@ -98,7 +119,7 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
     /** Lets something happen, and opens a prediction for each serving machine that it makes fail. */
     async around(happen: () => void): Promise<void> {
       const status = await statusNow(scene);
-      const serving = world.machines().filter((box) => serves(box) && causesOf(box).length === 0 && box.gpus.failed() === 0);
+      const serving = world.machines().filter((box) => serves(box, scene) && causesOf(box).length === 0 && box.gpus.failed() === 0);
       const known = observed.failures.length;
       excuses.look();
       happen();
@@ -107,7 +128,7 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
       const storms = status?.problems.filter(({ kind }) => kind === "storm") ?? [];
       const isInStorm = storms.length > 0 && storms.every(({ severity }) => severity === "urgent");
       for (const box of serving.filter(({ name }) => failed.has(name))) {
-        const readiness: Readiness = status?.unprotected.find(({ machines }) => machines.includes(box.name)) ?? { state: "recover" };
+        const readiness = readinessIn(status, box.name);
         if (box.up()) excuse("still-answers");
         else if (!status || readiness.state === "unknown") {
           story.tell("judge", `${box.name} has no prediction: ${readiness.reason ?? "no instance answered"}`);
@@ -119,13 +140,11 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
     async look(): Promise<void> {
       excuses.look();
       if (open.size === 0) return;
-      const runs = await scene.unfinished();
-      const asking = new Set(runs.flatMap(({ event, key, status }) => (status === "asking" && isRecovery(event.type) ? key : [])));
-      if (runs.some(({ function: name, status }) => name === "quorum-lost" && status === "asking"))
-        for (const { facts, name } of world.machines()) if (facts.role === "control-plane") asking.add(name);
+      const asking = await askingNow(scene);
       for (const prediction of open) {
-        const outcome = outcomeOf(prediction, asking);
-        const verdict = promises[prediction.readiness.state](outcome);
+        const outcome = outcomeOf(prediction, asking, scene);
+        const verdict = verdictOf(prediction, outcome);
+        if (outcome.ageMs >= quietMs && !excuses.of(prediction)) overdue.add(prediction);
         if (verdict) close(prediction, verdict, outcome);
       }
     },
@@ -134,7 +153,11 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
 
 export type PredictionJudge = ReturnType<typeof createPredictionJudge>;
 
-function describe({ isAsking, isBack, isSwitched }: Outcome): string {
+const predicted = ({ box, readiness: { code, state } }: Prediction): string =>
+  `${box.name} was predicted as ${state}${code ? ` (${code})` : ""}`;
+
+export function describeMismatch(prediction: Prediction, { ageMs, isAsking, isBack, isSwitched }: Outcome): string {
   const acted = isSwitched ? "its power was switched without approval" : "its power was not switched";
-  return `${acted}, ${isAsking ? "its recovery asks" : "nobody is asked"}, and it ${isBack ? "serves" : "does not serve"}`;
+  const outcome = `${acted}, ${isAsking ? "its recovery asks" : "nobody is asked"}, and it ${isBack ? "serves" : "does not serve"}`;
+  return `${predicted(prediction)}, and ${ago(ageMs)} after its failure ${outcome}`;
 }

@@ -76,6 +76,7 @@ type Shape = {
   readonly checks?: boolean;
   readonly fastPaths?: boolean;
   readonly firmware?: boolean;
+  readonly fleetBudget?: number;
 };
 
 const known = new Map<string, Config>();
@@ -91,7 +92,12 @@ export function configOf(site: Shape, changes = 0): Config {
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
   const declared = site.firmware ? withFirmware(config) : config;
-  return withControlPlanes(site.fastPaths ? withCutRestarting(declared) : declared, site);
+  return withFleetBudget(withControlPlanes(site.fastPaths ? withCutRestarting(declared) : declared, site), site);
+}
+
+function withFleetBudget(config: Config, { fleetBudget }: Shape): Config {
+  if (fleetBudget === undefined) return config;
+  return { ...config, guards: { ...config.guards, budget: { ...config.guards.budget, fleet: `${fleetBudget}/24h` } } };
 }
 
 const withControlPlanes = (config: Config, { capacity, machines, oneControlPlane, quorumLoss }: Shape): Config => ({

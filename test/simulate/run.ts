@@ -6,11 +6,12 @@ import { Command, InvalidArgumentError } from "commander";
 import { whole } from "#test/whole.ts";
 import { describeCounts, type ExceptionCounts } from "./exceptions.ts";
 import { describePredictions, type PredictionCounts, sumPredictions, totalOf } from "./excuses.ts";
+import type { SettledResult } from "./settled-phase.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /** Seeds from here on have every kind of happening. */
-const newestSeeds = 5_000_000;
+const newestSeeds = 6_000_000;
 
 function positive(text: string): number {
   if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);
@@ -35,6 +36,7 @@ say(`seeds ${seed} to ${seed + seeds - 1}, ${days} days each`);
 
 // Loaded late, so that a wrong argument is refused at once.
 const { wholeHistoryOf } = await import("./seeds.ts");
+const { sumSettled } = await import("./settled-phase.ts");
 
 /** The queue of histories to simulate. */
 const waiting: { readonly asked: Asked; readonly answer: (answered: Answered) => void; readonly fail: (error: Error) => void }[] = [];
@@ -85,6 +87,7 @@ let acts = 0;
 let violations = 0;
 const counts: ExceptionCounts[] = [];
 const predictions: PredictionCounts[] = [];
+const settledResults: SettledResult[] = [];
 const told = new Set<string>();
 const answers = Array.from({ length: seeds }, (_, index) => ask({ history: wholeHistoryOf(seed + index, days) }));
 // Avoid unhandled rejections. The loop below throws the errors in order.
@@ -94,6 +97,7 @@ for (const answer of answers) {
   acts += result.acts;
   counts.push(result.exceptions);
   if (result.predictions) predictions.push(result.predictions);
+  if (result.settled) settledResults.push(result.settled);
   violations += result.violations.length;
   for (const violation of result.violations) {
     say(`✘ seed ${history.seed}: ${violation.invariant}: ${violation.what}`);
@@ -103,7 +107,8 @@ for (const answer of answers) {
 }
 for (const line of describeCounts(counts)) say(line);
 const predicted = sumPredictions(predictions);
-for (const line of ["", ...describePredictions(predicted)]) say(line);
+const { lines, ...settled } = sumSettled(settledResults);
+for (const line of ["", ...describePredictions(predicted), "", ...lines]) say(line);
 const [checked, excused] = [totalOf(predicted.checked), totalOf(predicted.excused)];
-say(JSON.stringify({ ok: violations === 0, seeds, days, acts, violations, predictions: { checked, excused } }));
+say(JSON.stringify({ ok: violations === 0, seeds, days, acts, violations, predictions: { checked, excused }, settled }));
 process.exit(violations === 0 ? 0 : 1);

@@ -1,6 +1,7 @@
-import { type FunctionSpec, nodeLost, type Step } from "#events";
+import { type FunctionSpec, type Guard, nodeLost, type Step } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import { wait } from "#functions/rules/verdict.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
@@ -9,9 +10,13 @@ export const without = (...names: readonly string[]): Sabotage => ({
   guards: (guards) => guards.filter(({ name }) => !names.includes(name)),
 });
 
+/** Runs have this guard, and readiness knows nothing of it. */
+const unknownGuard: Guard = { name: "unknown", check: async () => wait("it is never the right time") };
+export const withUnknownGuard: Sabotage = { guards: (guards) => [unknownGuard, ...guards] };
+
 const uses = ["power"] as const;
 /** A recovery that cuts the power without checking the machine. */
-const hasty = defineFunction(
+export const hasty = defineFunction(
   { id: "node-lost", on: nodeLost, uses, acts: ["force-off", "power-on"], aim: "on", recovery: true, timeout: "2h" },
   async ({ event, step, ports }) => {
     await step.sleep("wait", "10m");
@@ -28,7 +33,7 @@ const forgetful = defineFunction(
     await step.sleep("think of something else", "1h");
   },
 );
-const instead =
+export const instead =
   (wrong: FunctionSpec): NonNullable<Sabotage["functions"]> =>
   (functions) =>
     functions.map((spec) => (spec.id === wrong.id ? wrong : spec));

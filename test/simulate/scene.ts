@@ -21,11 +21,13 @@ export interface Scene {
   later(seconds: number, work: () => void): void;
   /** Whether work that was given to `later` is still to come. */
   isPending(): boolean;
+  /** Runs that work now. */
+  runPending(): void;
   /** How often Lightsout was upgraded. Each time, the processes that start later have a new revision of every function. */
   upgrades: number;
   /** While true, every request is sent three times, as if its responses were lost. */
   retriesRequests: boolean;
-  /** True once everything was repaired at the end of the history. No fault may follow. */
+  /** True once everything was repaired at the end of the history. No happening may cause a fault afterwards, and the operator leaves. */
   isRepaired: boolean;
   /** Sends an event through the operator API of a running process. */
   send(type: string, data: object, how?: { readonly id?: string; readonly external?: boolean }): void;

@@ -18,6 +18,7 @@ import {
 import { withFaultyBmcs, withOwnFunctions, withPredictions, withSpentBudgets } from "./predicted-faults.ts";
 import { withQuorumLoss } from "./quorum-loss.ts";
 import { withRollouts } from "./rollouts.ts";
+import { withSettledPhase } from "./settled-seeds.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
 import { withWrongGuesses } from "./wrong-guesses.ts";
@@ -46,6 +47,7 @@ const additions: readonly ((history: History) => History)[] = [
   withPredictions,
   withQuorumLoss,
   withFirmwareAndRemovals,
+  withSettledPhase,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

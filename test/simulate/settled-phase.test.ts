@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
+import { lasting } from "./exception-histories.ts";
+import { happening } from "./kept.ts";
+import { failedTogether } from "./mass-failures.ts";
+import { hasty, instead, without, withUnknownGuard } from "./sabotage.ts";
+import { wholeHistoryOf } from "./seeds.ts";
+import { matchesWhenSettled, reloadDelaysNothing, sumSettled, unprotectedIsListed } from "./settled-phase.ts";
+import { firstWithSettledPhase } from "./settled-seeds.ts";
+import { withSilentPeers } from "./silent-peers.ts";
+import { simulate } from "./simulation.ts";
+import { noBootIsCut } from "./starts.ts";
+
+const day = 86_400;
+const settling = (phase, site = {}) =>
+  lasting(2, [], { machines: 6, timing: true, settled: { happenings: [], machine: "worker-1", ...phase }, ...site });
+
+test.for([
+  ["a worker beside an unanswered question", settling({ happenings: [happening(0, "loses power", "worker-2", day)] })],
+  ["the only control plane", settling({ machine: "cp-1" }, { oneControlPlane: true, quorumLoss: true })],
+])("the settled phase predicts the recovery of %s", async ([, history]) => {
+  const { settled, story, violations } = await simulate(history, { settles: false });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(settled).toEqual({ predicted: "recover", matches: true });
+});
+
+const unlisted = { state: "blocked", code: "budget", class: "fault", machines: ["worker-2"] };
+const longWindow = (config) => ({ ...config, guards: { ...config.guards, storm: { ...config.guards.storm, window: "24h" } } });
+
+test.for([
+  ["does not recover as predicted", matchesWhenSettled, withUnknownGuard, settling({})],
+  ["does not recover during reloads", reloadDelaysNothing, withUnknownGuard, settling({ reloads: true })],
+  ["lists no unprotected machine", unprotectedIsListed, { status: (status) => ({ ...status, unprotected: [unlisted] }) }, settling({})],
+  [
+    "takes failures an hour apart for a mass failure",
+    failedTogether,
+    { config: longWindow },
+    settling({ happenings: [happening(0, "its kubelet dies", "worker-2", day, 3)] }),
+  ],
+  [
+    "cuts a machine that boots",
+    noBootIsCut,
+    { ...without("lost"), functions: instead(hasty) },
+    lasting(16, [happening(120, "hangs", "worker-1"), happening(720, "reboots", "worker-1")], { timing: true, slowBoots: true }),
+  ],
+])("the judge finds a program that %s", async ([, invariant, sabotage, history]) => {
+  const { story, violations } = await simulate(history, { only: invariant, sabotage, settles: false });
+  expect(violations, story.join("\n")).toMatchObject([{ invariant }]);
+});
+
+test("a silent API, Talos and BMC each cost their timeout, unless the caller aborts", async () => {
+  const clock = createFakeTime().clock();
+  const world = createFakeWorld(clock, { machines: ["w"] });
+  const { cluster, power, talos } = withSilentPeers(world.ports, clock);
+  const msOf = async (call) => {
+    const from = clock.mono();
+    await expect(call()).rejects.toThrow();
+    return clock.mono() - from;
+  };
+  world.api.reachable = false;
+  world.machine("w").bmc.silent = true;
+  world.machine("w").hang();
+  expect(await msOf(() => cluster.nodes())).toBe(10_000);
+  expect(await msOf(() => talos.of("w").etcd.status())).toBe(5000);
+  expect(await msOf(() => power.of("w").state())).toBe(10_000);
+  expect(await msOf(() => cluster.nodes(AbortSignal.abort()))).toBe(0);
+});
+
+test("every seed of the newest range has a settled phase, and no older one", () => {
+  const hasPhase = (seed) => wholeHistoryOf(firstWithSettledPhase + seed, 0.1).settled !== undefined;
+  expect([-2, -1, 0, 1, 2, 3].map(hasPhase)).toEqual([false, false, true, true, true, true]);
+});
+
+test("the summary counts only phases in which a machine hung", () => {
+  const results = [
+    { predicted: "recover", matches: true },
+    { predicted: "ask", matches: false },
+    { predicted: "none", matches: true },
+  ];
+  expect(sumSettled(results)).toMatchObject({ phases: 2, mismatches: 1 });
+});

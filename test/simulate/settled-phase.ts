@@ -1,0 +1,179 @@
+import type { SiteStatus } from "#adapters/operator/port.ts";
+import { dayMs, hourMs, minuteMs } from "#events";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import { causesOf, isMeantToServe } from "./causes.ts";
+import { cannotSwitch, failsAfterBoot, mayBudgetReturn, type Prediction } from "./excuses.ts";
+import type { Happening } from "./happenings.ts";
+import { useBudget } from "./invariants.ts";
+import { happening } from "./kept.ts";
+import { askingNow, describeMismatch, outcomeOf, quietMs, readinessIn, serves, statusNow, verdictOf } from "./predictions.ts";
+import type { Scene } from "./scene.ts";
+import { answerWhatIsAsked, repair } from "./settle.ts";
+import type { Story } from "./story.ts";
+
+export const matchesWhenSettled = "in a settled site, the outcome of a hang matches the readiness before it";
+export const unprotectedIsListed = "in a settled site, a machine that is not protected is on the list, unless someone chose that";
+export const reloadDelaysNothing = "a reload delays no recovery";
+
+/** The end of a history, in which only lasting faults remain and then one machine hangs. */
+export interface SettledPhase {
+  /** Someone first resets the machines that still hang. Otherwise they stay down. */
+  readonly resets?: boolean;
+  /** The last happenings, whose times count from the start of the phase. Faults that last for a day stay. */
+  readonly happenings: readonly Happening[];
+  /** The machine that hangs. If it does not serve by then, the next one that does. */
+  readonly machine: string;
+  /** After the hang, the configuration is reloaded every minute until the recovery has begun. */
+  readonly reloads?: boolean;
+}
+
+/** How the settled phase of a history has ended. */
+export interface SettledResult {
+  /** The readiness of the machine that hung. `none`: no machine served, so none could hang. */
+  readonly predicted: string;
+  readonly matches: boolean;
+}
+
+interface Stage {
+  readonly scene: Scene;
+  readonly story: Story;
+  /** Advances the time, and returns false if the history has ended. */
+  readonly pass: (ms: number) => Promise<boolean>;
+  readonly play: (happening: Happening) => void;
+  readonly wrong: (invariant: string, what: string | undefined) => void;
+}
+
+/** More than the hour after which a failed recovery no longer counts towards a mass failure. */
+const calmMs = hourMs + 2 * minuteMs;
+/** The last happenings take their course, and then their later steps are played at once. Work that repeats forever is not awaited. */
+const lastSteps = { hurriedFromMinute: 15, untilMinute: 20 };
+const maxWaitMs = 4 * hourMs;
+
+/** The machines that serve, and whose recovery would meet no fault that readiness cannot know. */
+function candidates(scene: Scene): readonly FakeMachine[] {
+  const isSound = (box: FakeMachine) => causesOf(box).length === 0 && !failsAfterBoot(box, scene) && !cannotSwitch(box, scene);
+  // A machine of a pool may fall asleep at any time.
+  return scene.world
+    .machines()
+    .filter((box) => box.facts.pool !== "gpu" && serves(box, scene) && isMeantToServe(box, scene) && isSound(box));
+}
+
+/** Whether a lasting fault could keep the API down. Nothing is predicted without the API, so such a fault is left out. */
+function endsQuorum({ lasts, machine }: Happening, scene: Scene): boolean {
+  const members = candidates(scene).filter(({ facts }) => facts.role === "control-plane");
+  return lasts * 1000 >= dayMs && scene.world.machine(machine).facts.role === "control-plane" && members.length < 3;
+}
+
+/** When a machine last failed, or Lightsout last worked on a failed one. */
+function disturbedAt({ observed }: Scene): number {
+  const restarts = [...observed.runs.values()].filter((run) => useBudget.includes(run.function) && run.acts.size > 0);
+  return Math.max(observed.failures.at(-1)?.at ?? 0, ...restarts.map(({ acted = 0, ended = acted }) => ended));
+}
+
+/** Ends the temporary faults. Open questions stay, and people help only until the API is back. */
+async function stopFaults({ resets }: SettledPhase, { pass, play, scene, story }: Stage): Promise<boolean> {
+  const { clock, processes, world } = scene;
+  const begunAt = clock.mono();
+  scene.isRepaired = true;
+  for (let minute = 0; minute === 0 || (scene.isPending() && minute < lastSteps.untilMinute); minute += 1) {
+    if (minute >= lastSteps.hurriedFromMinute) scene.runPending();
+    if (!(await pass(minuteMs))) return false;
+    repair(scene);
+  }
+  if (!processes.some(({ state }) => state === "up")) scene.start();
+  story.tell("!", "the settled phase begins: all temporary faults have ended");
+  for (const box of world.machines()) {
+    const isStuck = !box.up() && box.uptimeMs() > box.host.bootMs && box.facts.pool !== "gpu" && isMeantToServe(box, scene);
+    const isReset = box.power() === "on" && (resets || (!world.api.reachable && box.facts.role === "control-plane"));
+    if (isStuck && isReset) play(happening(0, "reboots", box.name));
+  }
+  if (!world.api.reachable && !(await pass(5 * minuteMs))) return false;
+  // The first answer is the one of a full hour, which also restarts a machine.
+  for (let tenMinutes = 5; !world.api.reachable && clock.mono() - begunAt < maxWaitMs; tenMinutes += 1) {
+    await answerWhatIsAsked(scene, tenMinutes);
+    if (!(await pass(10 * minuteMs))) return false;
+  }
+  return true;
+}
+
+/** Waits until the site has been calm for an hour, and no budget is about to return. */
+async function waitForCalm({ pass, scene }: Stage): Promise<boolean> {
+  const { clock, world } = scene;
+  const begunAt = clock.mono();
+  const isCalm = (now: number) =>
+    now - Math.max(begunAt, disturbedAt(scene)) >= calmMs &&
+    !world.machines().some(({ name }) => mayBudgetReturn(name, now - 10 * minuteMs, now + 25 * minuteMs, scene));
+  while (!isCalm(clock.mono()) && clock.mono() - begunAt < maxWaitMs) if (!(await pass(minuteMs))) return false;
+  return true;
+}
+
+/** Describes a machine that is not protected, although nobody chose that and the attention list does not say so. */
+function findUnlisted({ problems, unprotected }: SiteStatus, { world }: Scene): string | undefined {
+  const listed = new Set(problems.flatMap(({ machines, severity }) => (severity === "news" ? [] : machines)));
+  const isMemberListed = world.machines().some(({ facts, name }) => facts.role === "control-plane" && listed.has(name));
+  for (const { class: kind, code, machines, state } of unprotected) {
+    if (kind === "chosen" || kind === "limit") continue;
+    // A problem of the whole site, or of another etcd member, names its cause and not the machines that it blocks.
+    if (problems.some((problem) => problem.kind === code) || (code === "quorum" && isMemberListed)) continue;
+    const machine = machines.find((name) => !listed.has(name));
+    if (machine !== undefined) return `${machine} has the readiness ${state} (${code}), and no problem names it`;
+  }
+  return undefined;
+}
+
+/** Hangs the machine, and returns whether the outcome matches the prediction. Returns `undefined` if the history ends first. */
+async function judgeHang({ pass, play, scene, wrong }: Stage, prediction: Prediction, reloads: boolean): Promise<boolean | undefined> {
+  const { name } = prediction.box;
+  play(happening(0, "hangs", name));
+  let hasBegun = false;
+  for (;;) {
+    if (reloads && !hasBegun) play(happening(0, "the configuration changes", name));
+    if (!(await pass(minuteMs))) return undefined;
+    const outcome = outcomeOf(prediction, await askingNow(scene), scene);
+    const verdict = verdictOf(prediction, outcome);
+    hasBegun ||= outcome.isSwitched || outcome.isAsking;
+    const isDelayed = reloads && !verdict && !hasBegun && outcome.ageMs >= quietMs;
+    if (isDelayed) wrong(reloadDelaysNothing, `with a reload every minute, ${describeMismatch(prediction, outcome)}`);
+    if (verdict === "differs") wrong(matchesWhenSettled, describeMismatch(prediction, outcome));
+    if (verdict || isDelayed) return verdict === "matches";
+  }
+}
+
+/** Plays the settled phase. Nothing can intervene in it, so no mismatch is excused. Returns `undefined` if the history ends first. */
+export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promise<SettledResult | undefined> {
+  const { pass, play, scene, story, wrong } = stage;
+  if (!(await stopFaults(phase, stage))) return undefined;
+  const begunAt = scene.clock.mono();
+  for (const next of phase.happenings) {
+    if (!(await pass(begunAt + next.at * 1000 - scene.clock.mono()))) return undefined;
+    if (!endsQuorum(next, scene)) play(next);
+  }
+  if (!(await waitForCalm(stage))) return undefined;
+
+  const all = candidates(scene);
+  const box = all.find(({ name }) => name >= phase.machine) ?? all[0];
+  if (!box || !scene.world.api.reachable) return { predicted: "none", matches: true };
+  const status = await statusNow(scene);
+  const readiness = status && readinessIn(status, box.name);
+  if (!readiness || readiness.state === "unknown") {
+    wrong(matchesWhenSettled, `${box.name} has no prediction: ${readiness?.reason ?? "no instance answered"}`);
+    return { predicted: "unknown", matches: false };
+  }
+  wrong(unprotectedIsListed, findUnlisted(status, scene));
+  const { state } = readiness;
+  story.tell("judge", `${box.name} is predicted as ${state}${readiness.reason ? `: ${readiness.reason}` : ""}`);
+  const prediction = { at: scene.observed.now(), box, offs: box.did.off, isInStorm: false, readiness: { ...readiness, state } };
+  const matches = await judgeHang(stage, prediction, phase.reloads ?? false);
+  return matches === undefined ? undefined : { predicted: state, matches };
+}
+
+/** The settled phases of all histories: how many there were, by prediction, and how many did not match. */
+export function sumSettled(results: readonly SettledResult[]): { phases: number; mismatches: number; lines: string[] } {
+  const phases = results.filter(({ predicted }) => predicted !== "none").length;
+  const mismatches = results.filter(({ matches }) => !matches).length;
+  const rows = [...Map.groupBy(results, ({ predicted }) => predicted)].map(([predicted, group]) => {
+    const name = predicted === "none" ? "nothing could hang" : predicted;
+    return `  ${name.padEnd(22)}${String(group.length).padStart(8)}`;
+  });
+  return { phases, mismatches, lines: [`Settled phases: ${phases}, with ${mismatches} mismatches`, ...rows] };
+}
