@@ -67,6 +67,13 @@ export function smallRack(bmc: RackMachine["bmc"], more: Partial<RackMachine> = 
   ];
 }
 
+/** Shortens the boots. A lab costs processor time for each of its seconds, and no deadline of Lightsout shrinks with the boot time. */
+export const bootingFast = (machines: readonly RackMachine[]): RackMachine[] => machines.map((machine) => ({ ...machine, bootMs: 15_000 }));
+
+/** For the demo's stories: short boots, and none of the boxes that only the story `closet` uses. */
+export const storyRack = (machines: readonly RackMachine[]): RackMachine[] =>
+  bootingFast(machines.filter(({ name }) => !["kvm-01", "mini-01", "pi-01"].includes(name)));
+
 /** The configuration that all scenes share: short patience, so that a scene takes seconds. */
 export function written(rack: Rack, store: string, change: (config: Written) => void = () => undefined): string {
   const config = parse(rack.yaml({ store, listen: "127.0.0.1:0" })) as Written;
@@ -96,7 +103,9 @@ export async function startScene(
 ): Promise<Scene> {
   const { machines = smallRack("dell"), store, change, env = {}, watch = true } = options;
   const folder = memoryFolder("lightsout-e2e-");
+  test.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const rack = await createRack({ machines, scale: options.scale ?? scale, lostAfterMs: 25_000 });
+  test.onTestFinished(rack.close);
   await options.prepare?.(rack);
   const told: string[] = [];
   const log: RuntimeLog = {
@@ -126,11 +135,7 @@ export async function startScene(
   };
   const open = () => startServing(config, { ...lab, resolver: options.resolver?.(folder) });
   let serving = await open();
-  test.onTestFinished(async () => {
-    await serving.close();
-    await rack.close();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  test.onTestFinished(() => serving.close());
 
   const scene: Scene = {
     rack,

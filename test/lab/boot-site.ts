@@ -20,6 +20,7 @@ const scale = 40;
  */
 export async function createSite(machines: readonly RackMachine[], options: { config?: (machine: string) => string } = {}) {
   const rack = await createRack({ machines, scale });
+  onTestFinished(rack.close);
   const programs = await mkdtemp(join(tmpdir(), "lab-ipxe-"));
   await writeFile(join(programs, "snponly.efi"), "MZ");
   const folder = await mkdtemp(join(tmpdir(), "lab-"));

@@ -58,6 +58,7 @@ export interface SimulatedPdu {
 /** Starts a PDU. Its password is its community, and the password of the user `lightsout` (SHA and AES); default `private`. */
 export async function startPdu(family: PduFamily, device: OutletDevice): Promise<SimulatedPdu> {
   const { address, faults, id, password = "private", relays, settings } = device;
+  const { command, serial, values } = families[family];
   const socket = createSocket("udp4");
   const datagrams: Buffer[] = [];
   let loses = false;
@@ -90,7 +91,6 @@ export async function startPdu(family: PduFamily, device: OutletDevice): Promise
     Object.assign(mib.addNodesForOid(oid), { value: read(), valueType, getAncestorProvider: () => ({ provider }) });
   };
 
-  const { command, serial, values } = families[family];
   const [commandOid, [off, on]] = command;
   serve(serial, () => id);
   for (const [index, relay] of relays.entries()) {

@@ -2,6 +2,7 @@ import { nvidiaModules, schematicId } from "#adapters/machineconfig/mod.ts";
 import { createFirmware } from "./firmware.ts";
 import { createHost, type Faults, type Host } from "./host.ts";
 import { createKubelet } from "./kubelet.ts";
+import type { Parts } from "./parts.ts";
 import { type RackPower, startRackPower, type Ways, type WaysAround } from "./rack-power.ts";
 import { createTalosApi, plainSchematic, type TalosApi } from "./talos-api.ts";
 import { kubeletRuns } from "./talos-boot.ts";
@@ -83,7 +84,6 @@ export interface RackBox {
   readonly kubeletPort: number;
   /** Of its network card. */
   readonly address: string;
-  close(): Promise<void>;
 }
 
 const makers: Partial<Record<Ways["bmc"], string>> = {
@@ -96,12 +96,14 @@ const makers: Partial<Record<Ways["bmc"], string>> = {
 };
 
 /** Puts one machine into the rack: its box, its BMC and outlets, its kubelet's port and its Talos API. */
-export async function createRackBox(machine: RackMachine, address: string, around: RackAround): Promise<RackBox> {
+export async function createRackBox(machine: RackMachine, address: string, around: RackAround, parts: Parts): Promise<RackBox> {
   const { name, model, gpus = 0, bootMs = 90_000, faults = {}, role = "worker", state = "installed" } = machine;
   const { clock } = around;
   const manufacturer = makers[machine.bmc] ?? "ACME";
   const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model, ...machine.identity };
   const host = createHost({ name, clock, gpus, bootMs, faults, identity, power: state === "installed" ? "on" : "off" });
+  // A Talos that boots would wait for its Node for ever, and keep the process alive.
+  parts.onClose(() => host.mains(false));
   if (machine.watts) Object.assign(host.draw, { standby: 1, booting: machine.watts, idle: machine.watts, busy: 2 * machine.watts });
   host.drives = disksOf(machine);
   const slot = { version: machine.version ?? "v1.13.9", schematic: schematicOf(machine) };
@@ -130,19 +132,8 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
       ...(machine.extensions ?? []).map((extension) => ({ name: extension, version: "v1.0.0" })),
     ],
   });
-  const kubelet = await createKubelet(host, () => kubeletRuns(talos.os));
-  const power = await startRackPower(machine, host, around);
-  return {
-    machine,
-    host,
-    talos,
-    power,
-    kubeletPort: kubelet.port,
-    address,
-    async close() {
-      await Promise.all([power.close(), kubelet.close(), talos.close()]);
-      // A Talos that boots would wait for its Node for ever, and keep the process alive.
-      host.mains(false);
-    },
-  };
+  parts.add(talos);
+  const kubelet = parts.add(await createKubelet(host, () => kubeletRuns(talos.os)));
+  const power = await startRackPower(machine, host, around, parts);
+  return { machine, host, talos, power, kubeletPort: kubelet.port, address };
 }

@@ -2,6 +2,7 @@ import type { NativeOutletKind } from "#adapters/power/mains/drivers.ts";
 import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createIpmiBmc, type IpmiBmc } from "./ipmi-bmc.ts";
+import type { Parts } from "./parts.ts";
 import { createRedfishBmc, type RedfishBmc } from "./redfish-bmc.ts";
 import type { PersonalityName } from "./redfish-personalities.ts";
 
@@ -25,7 +26,6 @@ export interface RackPower {
   readonly bmc?: RedfishBmc | IpmiBmc;
   /** `bmc` and `mains` for `lightsout.yaml`. Every secret is `${env:LAB_BMC_PASSWORD}`. */
   readonly keys: Readonly<Record<string, unknown>>;
-  close(): Promise<void>;
 }
 
 const secret = `\${env:LAB_BMC_PASSWORD}`;
@@ -71,10 +71,15 @@ async function startSwitch(kind: Exclude<Ways["bmc"], "none">, host: Host, { clo
 }
 
 /** Starts the simulators of one machine. A machine that has only outlets starts when mains return. */
-export async function startRackPower({ bmc, mains = [] }: Ways, host: Host, around: WaysAround): Promise<RackPower> {
+export async function startRackPower({ bmc, mains = [] }: Ways, host: Host, around: WaysAround, parts: Parts): Promise<RackPower> {
   const { device, keys, ...server } = bmc === "none" ? ({} as Partial<Switch>) : await startSwitch(bmc, host, around);
+  if (device) parts.add(device);
   const options = { password: around.login.password, v3: true, nonceUses: 20 };
-  const outlets = await Promise.all(mains.map(async (kind) => (await import("./outlets.ts")).startOutlets(kind, [host], options)));
+  // Outlets start one at a time, so that none is still starting when another fails.
+  const outlets = await Array.fromAsync(mains, async (kind) => {
+    const { startOutlets } = await import("./outlets.ts");
+    return parts.add(await startOutlets(kind, [host], options));
+  });
   host.startsWithMains = bmc === "none" && mains.length > 0;
   return {
     ...server,
@@ -82,6 +87,5 @@ export async function startRackPower({ bmc, mains = [] }: Ways, host: Host, arou
       ...(device && { bmc: { ...keys, address: "127.0.0.1", port: device.port } }),
       ...(outlets.length > 0 && { mains: outlets.map((outlet) => ({ ...outlet.keys(0, secret), id: outlet.id })) }),
     },
-    close: async () => void (await Promise.all([device, ...outlets].map((one) => one?.close()))),
   };
 }

@@ -6,8 +6,9 @@ import type { Host } from "./host.ts";
 import { createImageFactory, type ImageFactory } from "./image-factory.ts";
 import type { IpmiBmc } from "./ipmi-bmc.ts";
 import { createKubeApi, type KubeApi } from "./kube-api.ts";
+import { type Parts, startParts } from "./parts.ts";
 import { baseConfig, configOf } from "./rack-config.ts";
-import { createRackBox, declaredOf, type RackBox, type RackMachine, schematicOf } from "./rack-machine.ts";
+import { createRackBox, declaredOf, type RackAround, type RackBox, type RackMachine, schematicOf } from "./rack-machine.ts";
 import type { RedfishBmc } from "./redfish-bmc.ts";
 import type { TalosApi } from "./talos-api.ts";
 import { createTalosAuthority, type TalosAuthority } from "./talos-cert.ts";
@@ -69,24 +70,26 @@ export interface Rack {
   close(): Promise<void>;
 }
 
-/**
- * Starts a simulated rack on loopback: BMCs, Talos, kubelets, etcd, a Kubernetes API and an Image Factory, each on its real wire protocol.
- * @param scale how much faster than real time its time runs; what goes over HTTP takes real time
- * @param clock of that scale; default one that waits for this process: it must be the only one that lives on it
- * @param lostAfterMs from a node's last lease renewal to Ready=Unknown; default 40 s
- */
-export async function createRack(options: {
-  machines?: readonly RackMachine[];
-  scale: number;
-  seed?: number;
-  lostAfterMs?: number;
-  clock?: Clock;
-}): Promise<Rack> {
+interface RackOptions {
+  readonly machines?: readonly RackMachine[];
+  /** How much faster than real time its time runs. What goes over HTTP takes real time. */
+  readonly scale: number;
+  readonly seed?: number;
+  /** From a Node's last lease renewal to Ready=Unknown. Default: 40 s. */
+  readonly lostAfterMs?: number;
+  /** A clock of that scale. The default waits for this process, so no other process may depend on its time. */
+  readonly clock?: Clock;
+}
+
+/** Starts a simulated rack on loopback: BMCs, Talos, kubelets, etcd, a Kubernetes API and an Image Factory, each on its real wire protocol. */
+export const createRack = (options: RackOptions): Promise<Rack> => startParts((parts) => assembleRack(options, parts));
+
+async function assembleRack(options: RackOptions, parts: Parts): Promise<Rack> {
   const { machines = servers, scale, seed = 1, clock = steadyClock(scale) } = options;
   const password = randomBytes(8).toString("hex");
   const authority = createTalosAuthority();
   const etcd = createLabEtcd();
-  const assets = await createImageFactory();
+  const assets = parts.add(await createImageFactory());
   let bootUrl: string | undefined;
   let kube: KubeApi | undefined;
   const boxes = new Map<string, RackBox>();
@@ -101,7 +104,7 @@ export async function createRack(options: {
       }));
   const drivers = new Set(machines.flatMap((machine) => machine.nvidia ?? ((machine.gpus ?? 0) > 0 ? [schematicOf(machine)] : [])));
   for (const [index, machine] of machines.entries()) {
-    const box = await createRackBox(machine, `10.0.0.${index + 11}`, {
+    const around: RackAround = {
       clock,
       authority,
       etcd,
@@ -115,7 +118,8 @@ export async function createRack(options: {
       findsControlPlane: (): boolean => controlPlanes.length === 0 || controlPlanes.some(({ talos }) => talos.os.servicesRun()),
       drivers,
       discovered,
-    });
+    };
+    const box = await createRackBox(machine, `10.0.0.${index + 11}`, around, parts);
     box.host.draw.isBusy = () =>
       kube
         ?.pods(machine.name)
@@ -146,6 +150,7 @@ export async function createRack(options: {
     cni: machines.some(({ state }) => state !== "blank") ? "installed" : "needed",
     ...(options.lostAfterMs === undefined ? {} : { graceMs: options.lostAfterMs }),
   });
+  parts.add(kube);
   const { addFlannel, accountKubeconfig, content } = kube;
   etcd.content = {
     dump: content.dump,
@@ -218,10 +223,6 @@ export async function createRack(options: {
     bootFrom(url) {
       bootUrl = url?.replace(/\/+$/, "");
     },
-    async close() {
-      await kube?.close();
-      await assets.close();
-      await Promise.all([...boxes.values()].map((box) => box.close()));
-    },
+    close: parts.close,
   };
 }
