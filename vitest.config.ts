@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { MixedSequencer } from "./test/runner/sequencer.ts";
 
@@ -9,6 +10,7 @@ export default defineConfig({
     hookTimeout: 600_000,
     expect: { poll: { timeout: 60_000 } },
     pool: "forks",
+    setupFiles: [fileURLToPath(new URL("test/runner/environment.ts", import.meta.url))],
     // The command line prints local times.
     env: { TZ: "UTC" },
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
+import { constants, existsSync, statSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,8 +9,11 @@ const run = promisify(execFile);
 const checkout = new URL("../../", import.meta.url).pathname;
 const trees = ["/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"];
 
+/** The service's user cannot read a checkout that was made with umask 077, so the host gets a readable copy. */
+const shareProgram = `cp -a "$2" "$1/layers/program" && chmod -R a+rX "$1/layers/program" && mount --bind "$1/layers/program" "$2"`;
+
 /** Run in a mount namespace of its own, so that nothing of it is left on this host. $1: a folder, $2: the program, $3: the name, $4: nspawn. */
-const boot = `set -e
+const boot = (isPrivate: boolean) => `set -e
 mount --make-rprivate /
 mkdir -p /run/systemd/nspawn && mount -t tmpfs tmpfs /run/systemd/nspawn
 mount -t tmpfs tmpfs "$1/layers"
@@ -19,6 +22,7 @@ mount -t overlay overlay -o "lowerdir=/,upperdir=$1/layers/upper,workdir=$1/laye
 rm -rf "$1"/root/etc/systemd/system/*.wants
 : > "$1/root/etc/machine-id"
 mkdir -p "$1/root/opt/lightsout" "$1/root/out"
+${isPrivate ? shareProgram : ""}
 cp "$1/script.service" "$1/root/etc/systemd/system/"
 for tree in ${trees.join(" ")}; do
   if [ -e $tree/cgroup.procs ]; then mkdir "$tree/$3" && echo $$ > "$tree/$3/cgroup.procs"; fi
@@ -46,7 +50,8 @@ export async function inBootedHost(nspawn: string, script: string, program = che
     for (const part of ["layers", "root", "out"]) await mkdir(join(folder, part));
     await writeFile(join(folder, "script.service"), unit);
     await writeFile(join(folder, "out", "script"), `${script}\n: > /out/ended\n`);
-    const { stderr, stdout } = await run("unshare", ["--mount", "sh", "-c", boot, "sh", folder, program, name, nspawn]);
+    const isPrivate = (statSync(join(program, "package.json")).mode & constants.S_IROTH) === 0;
+    const { stderr, stdout } = await run("unshare", ["--mount", "sh", "-c", boot(isPrivate), "sh", folder, program, name, nspawn]);
     const left = await readdir(join(folder, "out"));
     if (!left.includes("ended")) throw new Error(`the script did not come to its end\n${stdout}${stderr}`);
     return new Map(await Promise.all(left.map(async (file) => [file, await readFile(join(folder, "out", file), "utf8")] as const)));

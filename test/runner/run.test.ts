@@ -3,9 +3,10 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { budgetSeconds } from "./selection.ts";
 
 const root = join(import.meta.dirname, "../..");
-const copied = "run retries peers/peer runner/reporter runner/selection runner/sequencer runner/times".split(" ");
+const copied = "run retries peers/peer runner/environment runner/reporter runner/selection runner/sequencer runner/times".split(" ");
 // Written in pieces, or this file would count as one with peers.
 const moduleTag = ["// @module", "tag peer"].join("-");
 const tagged = `{ ${"tags"}: ["peer"] }`;
@@ -26,14 +27,15 @@ function createCheckout(tests, times = {}) {
   const imports = 'import { test } from "vitest";\nimport { peer, peerFor } from "./peers/peer.ts";';
   for (const [name, text] of Object.entries(tests)) write(`test/${name}.test.ts`, `${imports}\n${text}`);
   const PATH = [join(folder, "bin"), join(root, "node_modules/.bin"), dirname(process.execPath), process.env.PATH].join(delimiter);
-  const options = { cwd: folder, env: { PATH, NO_COLOR: "1", VITEST_MAX_WORKERS: "1" } };
+  const env = { PATH, NO_COLOR: "1", VITEST_MAX_WORKERS: "1", NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE };
+  const options = { cwd: folder, env };
   const run = (...args) =>
     new Promise((resolve) =>
       execFile(process.execPath, ["test/run.ts", ...args], options, (error, stdout, stderr) =>
         resolve({ status: error?.code ?? 0, output: stdout + stderr, last: stdout.trimEnd().split("\n").at(-1) }),
       ),
     );
-  return { run, write, read: (file) => readFileSync(join(folder, file), "utf8") };
+  return { env, run, write, read: (file) => readFileSync(join(folder, file), "utf8") };
 }
 
 const passes = (name, options = "{}") =>
@@ -47,7 +49,7 @@ test("fast, slow and peers together run each test once, and count none of the ot
       mixed: passes("mixed") + passes("mixed-peer", tagged),
       program: `${moduleTag}\npeer("a-peer");\n${passes("program")}`,
     },
-    { "test/slow.test.ts": 10 },
+    { "test/slow.test.ts": budgetSeconds },
   );
   const ran = async (...args) => {
     write("ran", "");
@@ -77,14 +79,14 @@ test("--record updates the files that ran, even if they fail, keeps the others, 
   expect(read("report.jsonl").match(/"file":"[^"]+","seconds":\d/g)).toHaveLength(2);
 });
 
-test("an unmarked use of an installed peer, a hidden tag, a stale time and a static check each fail the run", async () => {
+test("an unmarked use of an installed peer, a hidden tag, a stale time, too much time and a static check each fail the run", async () => {
   const { run, write } = createCheckout(
     {
       file: `peer("a-peer");\n${passes("file")}`,
       single: 'test("single", (context) => void peerFor(context, "a-peer"));',
       hidden: `const tags = ["peer"];\n${passes("hidden", "{ tags }")}`,
     },
-    { "test/deleted.test.ts": 1 },
+    { "test/deleted.test.ts": 13_001 },
   );
   write("bin/knip", "#!/bin/sh\necho an unused file; exit 1\n");
   const { last, output, status } = await run();
@@ -92,8 +94,21 @@ test("an unmarked use of an installed peer, a hidden tag, a stale time and a sta
   expect(output).toContain("This test uses the peer a-peer. Give it the option");
   expect(output).toContain("--peers does not find the tests with peers in test/hidden.test.ts");
   expect(output).toContain("tests that are no longer in test/deleted.test.ts");
+  expect(output).toContain("✘ time of all tests failed\nThe times in test/runner/times.json add up to 13001 s");
   expect(output).toContain("✘ unused code failed\nan unused file");
-  expect({ last, status }).toEqual({ last: "3 passed, 4 failed, 0 skipped", status: 1 });
+  expect({ last, status }).toEqual({ last: "3 passed, 5 failed, 0 skipped", status: 1 });
+});
+
+test("tests and their programs get neither the caller's colours nor its umask", async () => {
+  const script = "echo $(umask) $FORCE_COLOR $NO_COLOR > seen";
+  const { env, read, run } = createCheckout({
+    one: `test("one", () => void process.getBuiltinModule("child_process").execSync('${script}'));`,
+  });
+  env.FORCE_COLOR = "1";
+  const umask = process.umask(0o077);
+  onTestFinished(() => void process.umask(umask));
+  expect(await run("one")).toMatchObject({ status: 0 });
+  expect(read("seen")).toBe("0022\n");
 });
 
 test("a file that cannot be loaded fails the run", async () => {

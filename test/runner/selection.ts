@@ -1,11 +1,19 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Part, Times } from "./times.ts";
+import { loadSeconds, type Part, type Times } from "./times.ts";
 
-/** A file whose tests without peers take this long is slow. */
-export const slowSeconds = 10;
+/** `npm test` runs as many files as fit into this sum of recorded seconds. It is set so that a run takes five minutes on two idle cores. */
+export const budgetSeconds = 650;
 /** `--quick` runs the files that take less than this. */
 export const quickSeconds = 0.3;
+
+/** The files that `npm test` runs however long they take. Each follows one of the main jobs from its event to its end. */
+export const essentialFiles = {
+  recovery: "test/functions/recovery/lost.test.ts",
+  upgrade: "test/functions/upgrade/upgrade.test.ts",
+  wake: "test/functions/scaling/arrival.test.ts",
+  "site function": "test/e2e/functions.test.ts",
+};
 
 export interface TestFile {
   /** The path from the root of the checkout. */
@@ -13,14 +21,14 @@ export interface TestFile {
   readonly parts: readonly Part[];
 }
 
-/** The parts that each selection runs, and the recorded times that it accepts. */
+/** The parts that each selection runs. */
 export const selections = {
-  fast: { parts: ["withoutPeers"], from: 0, below: slowSeconds },
-  slow: { parts: ["withoutPeers"], from: slowSeconds, below: Number.POSITIVE_INFINITY },
-  peers: { parts: ["withPeers"], from: 0, below: Number.POSITIVE_INFINITY },
-  all: { parts: ["withoutPeers", "withPeers"], from: 0, below: Number.POSITIVE_INFINITY },
-  quick: { parts: ["withoutPeers"], from: 0, below: quickSeconds },
-} satisfies Record<string, { parts: Part[]; from: number; below: number }>;
+  fast: ["withoutPeers"],
+  slow: ["withoutPeers"],
+  peers: ["withPeers"],
+  all: ["withoutPeers", "withPeers"],
+  quick: ["withoutPeers"],
+} satisfies Record<string, Part[]>;
 export type Selection = keyof typeof selections;
 
 /** Finds a file's parts in its text, because loading every file takes too long. The reporter checks the answer for each file that runs. */
@@ -35,12 +43,34 @@ export function findTestFiles(root: string): TestFile[] {
   return files.map((file) => ({ file, parts: partsOf(readFileSync(join(root, file), "utf8")) }));
 }
 
-/** The files of a selection, each with only the selected parts. A file without a recorded time counts as fast. */
+/** The essential files and those without a recorded time, and then the fastest of the others until the budget is spent. */
+function fillBudget(files: readonly TestFile[], { withoutPeers }: Times): Set<string> {
+  const essential = new Set(Object.values(essentialFiles));
+  const isRequired = (file: string): boolean => essential.has(file) || withoutPeers[file] === undefined;
+  const costOf = (file: string): number => loadSeconds + (withoutPeers[file] ?? 0);
+  const candidates = files.filter(({ parts }) => parts.includes("withoutPeers")).map(({ file }) => file);
+  const chosen = new Set(candidates.filter(isRequired));
+  let spent = [...chosen].reduce((sum, file) => sum + costOf(file), 0);
+  for (const file of candidates.filter((one) => !chosen.has(one)).toSorted((one, other) => costOf(one) - costOf(other))) {
+    spent += costOf(file);
+    if (spent > budgetSeconds) break;
+    chosen.add(file);
+  }
+  return chosen;
+}
+
+/** The files of a selection, each with only the selected parts. */
 export function select(files: readonly TestFile[], selection: Selection, times: Times): TestFile[] {
-  const { below, from, parts } = selections[selection];
+  const fast = fillBudget(files, times);
+  const accepts: Record<Selection, (file: string) => boolean> = {
+    fast: (file) => fast.has(file),
+    slow: (file) => !fast.has(file),
+    peers: () => true,
+    all: () => true,
+    quick: (file) => (times.withoutPeers[file] ?? 0) < quickSeconds,
+  };
   return files.flatMap(({ file, parts: present }) => {
-    const seconds = times.withoutPeers[file] ?? 0;
-    const selected = parts.filter((part) => present.includes(part));
-    return selected.length > 0 && seconds >= from && seconds < below ? [{ file, parts: selected }] : [];
+    const parts = selections[selection].filter((part) => present.includes(part));
+    return parts.length > 0 && accepts[selection](file) ? [{ file, parts }] : [];
   });
 }

@@ -1,6 +1,6 @@
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { readTimes } from "./times.ts";
+import { loadSeconds, readTimes } from "./times.ts";
 
 interface Timed {
   readonly specification: TestSpecification;
@@ -26,8 +26,7 @@ export class MixedSequencer extends BaseSequencer {
     const { withoutPeers, withPeers } = readTimes();
     const files = given.map((specification) => {
       const file = relative(this.ctx.config.root, specification.moduleId);
-      // Every file costs some time to load.
-      const seconds = 0.1 + (withoutPeers[file] ?? 0) + (withPeers[file] ?? 0);
+      const seconds = loadSeconds + (withoutPeers[file] ?? 0) + (withPeers[file] ?? 0);
       return { specification, seconds, waits: /^test\/(peers|e2e|chaos|soak)\//.test(file) };
     });
     const { waiting = [], computing = [] } = Object.groupBy(files, ({ waits }) => (waits ? "waiting" : "computing"));

@@ -15,6 +15,12 @@ export interface Measured {
   readonly seconds: number;
 }
 
+/** What a file costs beside its recorded time, which excludes its imports and Vitest's own work. */
+export const loadSeconds = 0.1;
+
+/** The limit for the sum of all recorded times. Four files run at once, so the whole check then takes about 55 minutes. */
+const limitSeconds = 13_000;
+
 const path = fileURLToPath(new URL("times.json", import.meta.url));
 
 /** Reads the committed times. */
@@ -36,3 +42,21 @@ export function recordTimes(measured: readonly Measured[], exists: (file: string
 export function staleFiles(times: Times, exists: (file: string, part: Part) => boolean): string[] {
   return parts.flatMap((part) => Object.keys(times[part]).filter((file) => !exists(file, part)));
 }
+
+/** Returns a message if the recorded times of the whole check are above their limit. */
+export function checkTotal(times: Times): string | undefined {
+  const byFile = new Map<string, number>();
+  for (const [file, seconds] of parts.flatMap((part) => Object.entries(times[part]))) byFile.set(file, (byFile.get(file) ?? 0) + seconds);
+  const total = [...byFile.values()].reduce((sum, seconds) => sum + seconds, 0);
+  if (total <= limitSeconds) return undefined;
+  const slowest = [...byFile].toSorted(([, one], [, other]) => other - one).slice(0, 20);
+  return [
+    `The times in test/runner/times.json add up to ${Math.ceil(total)} s, and the limit is ${limitSeconds} s. The slowest files are:`,
+    ...slowest.map(([file, seconds]) => timeLine(file, seconds)),
+    `Save at least ${Math.ceil(total - limitSeconds)} s without removing a test, then run: npm test -- --record <names>`,
+    "For ways to save time, see docs/contributing/tests.md#make-a-test-faster",
+  ].join("\n");
+}
+
+/** One line in a list of files with their times. */
+export const timeLine = (file: string, seconds: number): string => `${seconds.toFixed(1).padStart(7)} s  ${file}`;
