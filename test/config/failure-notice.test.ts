@@ -45,7 +45,7 @@ async function createSite(yaml: string) {
 /** Starts `lightsout serve`, and returns its process and URL when it answers. */
 async function serve({ env, file }) {
   const child = spawn(process.execPath, ["config/main.ts", "serve", "--config", file], {
-    env: { ...env, LIGHTSOUT_LISTEN: "127.0.0.1:0" },
+    env: { ...env, LIGHTSOUT_LISTEN: "127.0.0.1:0", NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
   });
   onTestFinished(() => void child.kill("SIGKILL"));
   let output = "";

@@ -13,7 +13,7 @@ import { eventually } from "#test/contracts/store/opened.ts";
 const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
 
 /** `lightsout serve` as a process of its own, on a file that can be written again. */
-function serve(text: string, prepare?: (folder: string) => void) {
+function serve({ onTestFinished }, text: string, prepare?: (folder: string) => void) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-follow-"));
   const file = join(folder, "lightsout.yaml");
   const write = (content: string) => {
@@ -39,8 +39,8 @@ function serve(text: string, prepare?: (folder: string) => void) {
 const config = (machines: string, more = "") =>
   `store: { embedded: { path: ./lab.db } }\nhttp: { listen: "127.0.0.1:0" }\n${more}machines:\n${machines}`;
 
-test("serve reads its file when it changes and on SIGHUP; a file with errors changes nothing, and the log names the line", async () => {
-  const { child, ended, file, said, says, write } = serve(config("  - name: one\n"));
+test.concurrent("serve reads its file when it changes and on SIGHUP; a file with errors changes nothing, and the log names the line", async (context) => {
+  const { child, ended, file, said, says, write } = serve(context, config("  - name: one\n"));
   await says("serves at");
   const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
   const names = async () => {
@@ -75,9 +75,29 @@ test("serve reads its file when it changes and on SIGHUP; a file with errors cha
   expect(await ended).toBe(0);
 });
 
-test("lightsout reload says what changed or why it failed", async () => {
+test.concurrent("a file that everybody may write to is not used until its mode is corrected; the previous configuration stays in use", async (context) => {
+  const { file, said, says } = serve(context, config("  - name: one\n"));
+  await says("serves at");
+  // Editors and umasks may leave wide permissions. Lightsout's own files must not have them.
+  const { mode } = statSync(join(dirname(file), "lab.db"));
+  expect((mode & 0o777).toString(8)).toBe("600");
+  const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
+  const check = async () => (await (await fetch(`${url}/v1/config/check`)).json()) as { refused?: string };
+  expect(await check()).toMatchObject({ machines: [] });
+
+  chmodSync(file, 0o666);
+  await says(`changed: ${file} was not reloaded, and the previous configuration stays in use`);
+  expect((await check()).refused).toContain(`chmod o-w ${file}`);
+  expect(((await (await fetch(`${url}/v1/machines`)).json()) as { machines: unknown[] }).machines).toHaveLength(1);
+
+  chmodSync(file, 0o600);
+  await says(`changed: ${file} was reloaded, with no changes`);
+  expect(await check()).toMatchObject({ machines: [] });
+});
+
+test("lightsout reload says what changed or why it failed", async (context) => {
   const first = config("  - name: one\n", "functions: ./own\n");
-  const { child, file, said, says } = serve(first, (folder) => mkdirSync(join(folder, "own/shared"), { recursive: true }));
+  const { child, file, said, says } = serve(context, first, (folder) => mkdirSync(join(folder, "own/shared"), { recursive: true }));
   await says("serves at");
   const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
   const { run } = await createRig({ hooks: { env: { LIGHTSOUT_URL: url } } });
@@ -111,26 +131,6 @@ test("lightsout reload says what changed or why it failed", async () => {
 
   saveFunction("ping");
   expect((await run("reload")).out).toContain("with no changes");
-});
-
-test("a file that everybody may write to is not used until its mode is corrected; the previous configuration stays in use", async () => {
-  const { file, said, says } = serve(config("  - name: one\n"));
-  await says("serves at");
-  // Editors and umasks may leave wide permissions. Lightsout's own files must not have them.
-  const { mode } = statSync(join(dirname(file), "lab.db"));
-  expect((mode & 0o777).toString(8)).toBe("600");
-  const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
-  const check = async () => (await (await fetch(`${url}/v1/config/check`)).json()) as { refused?: string };
-  expect(await check()).toMatchObject({ machines: [] });
-
-  chmodSync(file, 0o666);
-  await says(`changed: ${file} was not reloaded, and the previous configuration stays in use`);
-  expect((await check()).refused).toContain(`chmod o-w ${file}`);
-  expect(((await (await fetch(`${url}/v1/machines`)).json()) as { machines: unknown[] }).machines).toHaveLength(1);
-
-  chmodSync(file, 0o600);
-  await says(`changed: ${file} was reloaded, with no changes`);
-  expect(await check()).toMatchObject({ machines: [] });
 });
 
 test("a configuration that came too early is tried again automatically, and logged once", async () => {

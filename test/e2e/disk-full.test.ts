@@ -10,7 +10,7 @@ async function onSmallDisk(context: TestContext) {
   return { disk, site: await createSite(context, { store: `{ embedded: { path: ${disk}/lab.db } }` }) };
 }
 
-test("if the disk fills up during a power cycle, the outcome is stored and new events are refused, and the run continues when there is space", async (context) => {
+test.concurrent("if the disk fills up during a power cycle, the outcome is stored and new events are refused, and the run continues when there is space", async (context) => {
   const { expect } = context;
   const { disk, site } = await onSmallDisk(context);
   const worker = await site.start();
@@ -29,7 +29,7 @@ test("if the disk fills up during a power cycle, the outcome is stored and new e
   await another();
 });
 
-test("if a worker is killed during a power cut while the disk is full, the next one starts, reads the outcome, and continues when there is space", async (context) => {
+test.concurrent("if a worker is killed during a power cut while the disk is full, the next one starts, reads the outcome, and continues when there is space", async (context) => {
   const { expect } = context;
   const { disk, site } = await onSmallDisk(context);
   const first = await site.start();

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { test } from "vitest";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { hostileLog, hostileLogs } from "#test/lab/redfish-hostile.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
@@ -24,9 +24,9 @@ function goRound() {
   };
 }
 
-test.each(Object.keys(hostileLogs) as (keyof typeof hostileLogs)[])(
+test.concurrent.for(Object.keys(hostileLogs) as (keyof typeof hostileLogs)[])(
   "a machine whose BMC has %s in its log is recovered, and everything else continues meanwhile",
-  async (kind) => {
+  async (kind, { expect, onTestFinished }) => {
     const scene = await startScene({ onTestFinished }, { machines: smallRack("dell") });
     const bmc = scene.rack.bmcs.get("gpu") as RedfishBmc;
     const answer = hostileLog(kind);

@@ -16,7 +16,10 @@ test.each(Object.keys(parts) as PartName[])("the %s of every release are still t
   expect(brokenPromises(storedVersions(), part, await parts[part](root)), advice).toEqual([]);
 });
 
-test.each(storedVersions())("the function in the manual of %s passes its own tests", async (version) => {
+/** Releases whose manuals teach the same files share one run. */
+const versionsByFiles = Map.groupBy(storedVersions(), (version) => JSON.stringify(readOwnFunction(version)));
+
+test.for([...versionsByFiles.values()])("the function in the manual of %s passes its own tests", async ([version]) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-own-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const files = readOwnFunction(version);

@@ -1,11 +1,11 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
+import { memoryFolder } from "#test/memory-folder.ts";
 
 /** The path for a store in a new folder, which is removed when the test ends. */
 export async function newPlace(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "lightsout-"));
+  const folder = memoryFolder("lightsout-");
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
   return join(folder, "store.db");
 }

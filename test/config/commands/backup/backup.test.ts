@@ -101,7 +101,8 @@ test("while Lightsout serves, an admin gets a backup, which is restored only aft
   const tokens = `[{ name: ana, role: admin, sha256: "${admin.sha256}" }, { name: sam, role: operator, sha256: "${operator.sha256}" }]`;
   const site = await newSite(embedded, { more: `http: { tokens: ${tokens} }` });
   const main = new URL("../../../../config/main.ts", import.meta.url).pathname;
-  const server = spawn(process.execPath, [main, "serve"], { cwd: site.folder, env: site.env });
+  const env = { ...site.env, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE };
+  const server = spawn(process.execPath, [main, "serve"], { cwd: site.folder, env });
   onTestFinished(() => kill(server));
   await new Promise((resolve) => server.stdout.on("data", (text) => String(text).includes("serves at") && resolve(text)));
   const url = `http://${site.env.LIGHTSOUT_LISTEN}`;
