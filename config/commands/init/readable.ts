@@ -1,11 +1,11 @@
-import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
 // Lightsout runs with umask 077, which would hide a site's functions from the service's user. What exists already keeps its mode.
 
 /** Creates a folder and its missing parents, so that every user can read them. */
 export function makeReadableFolder(folder: string): void {
-  if (existsSync(folder)) return;
+  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory()) return;
   makeReadableFolder(dirname(folder));
   mkdirSync(folder, { recursive: true });
   chmodSync(folder, 0o755);
