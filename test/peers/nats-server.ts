@@ -1,7 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { createConnection } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { memoryFolder } from "#test/memory-folder.ts";
@@ -42,7 +44,8 @@ export async function startNatsServer(program: string, config = "", fileStore?: 
 
 /** Starts a real nats-server with this configuration, listening on a free port of loopback, whatever it says of that. */
 export async function startConfiguredNats(program: string, config: (dataFolder: string) => string): Promise<NatsServer> {
-  const folder = memoryFolder("lightsout-nats-");
+  // Benchmarks and long runs need a real disk.
+  const folder = process.env.VITEST ? memoryFolder("lightsout-nats-") : mkdtempSync(join(tmpdir(), "lightsout-nats-"));
   const port = await freePort();
   const file = join(folder, "nats.conf");
   await writeFile(file, config(join(folder, "data")));
