@@ -1,5 +1,4 @@
 import { parseDocuments, printDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
-import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
 import { createDnsmasqConfig, type UnknownMachines } from "#adapters/netboot/mod.ts";
 import type { Arm, Arms } from "#adapters/netboot/port.ts";
 import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
@@ -24,22 +23,19 @@ export function createDeclared(options: {
   const { arms, config, ports, refused, unknown } = options;
   const { configs, inventory, snapshots, talos } = ports;
   const known = (machine: string) => inventory.machine(machine).name;
-  /** Its installer follows from what it runs, so the file alone gives no whole configuration. */
-  const withoutImage = (machine: string): ConfigProblem | undefined => {
-    if (configs.has(machine) || configs.versions?.(machine)?.version === undefined) return undefined;
-    const fix = "Set talos.schematic, talos.extensions or talos.installer in lightsout.yaml, for the machine, its pool or all machines";
-    return { level: "error", code: "not-declared", path: "", message: `The schematic of ${machine} is not declared`, fix };
-  };
-  const problemsOf = async (machine: string): Promise<readonly ConfigProblem[]> => {
-    const missing = withoutImage(machine);
-    return missing ? [missing] : await configs.problems(machine);
-  };
+  const lacksImage = (machine: string): boolean => !configs.has(machine) && configs.versions?.(machine)?.version !== undefined;
+  /** A machine without a schematic is checked with the empty one, with which it would be installed. */
+  const isComplete = (machine: string): boolean =>
+    configs.has(machine) || (lacksImage(machine) && !configs.undeclared(machine).includes("base"));
 
   return {
     configs: {
       async show(machine) {
-        const missing = withoutImage(known(machine));
-        if (missing) throw new LightsoutError("LO_NOT_DECLARED", missing.message, { hint: missing.fix });
+        // Its installer follows from what it runs, so the file alone gives no whole configuration.
+        if (lacksImage(known(machine)))
+          throw new LightsoutError("LO_NOT_DECLARED", `The schematic of ${machine} is not declared`, {
+            hint: "Set talos.schematic, talos.extensions or talos.installer in lightsout.yaml, for the machine, its pool or all machines",
+          });
         const { text } = await configs.render(machine);
         return printDocuments(shownDocuments(parseDocuments(text)));
       },
@@ -47,18 +43,18 @@ export function createDeclared(options: {
         const asked = machine === undefined ? inventory.machines() : [inventory.machine(machine)];
         const duplicates = await configs.duplicates?.(asked, inventory.machines());
         const rows = asked.map(async ({ name }) => {
-          const isChecked = machine !== undefined || configs.has(name);
-          const problems = [...(isChecked ? await problemsOf(name) : []), ...(duplicates?.get(name) ?? [])];
+          const isChecked = machine !== undefined || isComplete(name);
+          const problems = [...(isChecked ? await configs.problems(name) : []), ...(duplicates?.get(name) ?? [])];
           return isChecked || problems.length > 0 ? [{ machine: name, problems }] : [];
         });
         return (await Promise.all(rows)).flat();
       },
       notChecked() {
-        const left = config.machines.filter(({ name }) => !configs.has(name));
+        const left = config.machines.filter(({ name }) => !isComplete(name));
         const byReason = Map.groupBy(left, ({ talos }) => {
           if (!talos) return "Talos is not declared";
           if (talos.follow) return "it has talos.follow, and no copy has been saved yet";
-          return talos.version === undefined ? "talos.version is not declared" : "no schematic or installer is declared";
+          return talos.version === undefined ? "talos.version is not declared" : "no base configuration is declared";
         });
         return [...byReason].map(([why, some]) => ({ what: "the machine configuration", why, machines: some.map(({ name }) => name) }));
       },

@@ -23,9 +23,10 @@ async function operator(options: { more?: Record<string, unknown>; running?: (re
   const snapshots = {
     list: async () => [{ name: "a.db", bytes: 1, sha256: "00", at: Date.parse("2026-01-01T00:00:00Z"), where: "/a.db" }],
   } as unknown as Snapshots;
+  const restrictions = { trials: { of: async () => undefined } };
   const inventory = createInventory({ site: "test", machines: machinesOf(config) });
   return {
-    ...createDeclared({ config, ports: { inventory, talos, configs, snapshots }, arms, refused: () => undefined }),
+    ...createDeclared({ config, ports: { inventory, talos, configs, snapshots, restrictions }, arms, refused: () => undefined }),
     arms,
     config,
     folder,
@@ -43,13 +44,15 @@ describe("a machine's configuration, as people see it", () => {
     expect(shown).toContain("hostname: ");
   });
 
-  it("is checked for one machine, or for all with a declaration", async () => {
+  it("is checked for one machine, or for all with a declaration, also without a schematic", async () => {
     const { configs } = await operator();
     expect(await configs.problems()).toEqual([
       { machine: "cp-01", problems: [] },
       { machine: "gpu-01", problems: [] },
+      { machine: "desk-01", problems: [expect.objectContaining({ code: "disk-by-name" })] },
     ]);
-    expect(await configs.problems("desk-01")).toMatchObject([{ machine: "desk-01", problems: [{ code: "not-declared" }] }]);
+    expect(await configs.problems("desk-01")).toMatchObject([{ machine: "desk-01", problems: [{ code: "disk-by-name" }] }]);
+    expect(configs.notChecked()).toEqual([]);
     await expect(configs.problems("nobody")).rejects.toMatchObject({ code: "LO_UNKNOWN_MACHINE" });
   });
 

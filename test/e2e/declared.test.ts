@@ -52,9 +52,8 @@ it("the declared configuration is shown, checked and booted, and contains no sec
     await run("dnsmasq"),
   ];
   expect(answers.map(({ exit }) => exit)).toEqual([0, 0, 0, 1, 1, 0, 1, 1]);
-  expect(answers[0]?.out).toBe(
-    "cp-01: no known problems\ngpu-01: no known problems\nNot checked:\n  the machine configuration of desk-01: no schematic or installer is declared",
-  );
+  expect(answers[0]?.out).toMatch(/^cp-01: no known problems\ngpu-01: no known problems\ndesk-01.*Disk names can change/s);
+  expect(answers[0]?.out).not.toContain("Not checked");
   expect(answers[3]?.out).toContain("The schematic of desk-01 is not declared");
   expect(answers[4]?.out).toContain("Set talos.talosconfig in lightsout.yaml");
   expect(answers[6]?.out).toContain("Set snapshots.to in lightsout.yaml");
