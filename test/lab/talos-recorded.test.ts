@@ -95,6 +95,39 @@ test("the lab answers as a real etcd without quorum", async () => {
   await compare(rig, callsOf("etcd-no-quorum-1.13"));
 });
 
+test("the lab answers as the member that survives two others", async () => {
+  const rig = await controlPlane();
+  let isUp = true;
+  for (const name of ["m2", "m3"]) rig.box.etcd?.join(name, () => isUp);
+  await compare(rig, callsNamed("two-frozen-1.13", "-2 s"));
+  isUp = false;
+  // Real etcd gives the member list either no answer or an error. The lab always gives the error.
+  await compare(rig, callsNamed("two-frozen-1.13", "30 s", "76 s"));
+  isUp = true;
+  await compare(rig, callsNamed("two-frozen-1.13", "434 s"));
+});
+
+test("the lab answers as a real control plane before and after its etcd has started", async () => {
+  await compare(await controlPlane({ member: false }), callsNamed("control-plane-boot-1.13", "118 s"));
+  await compare(await controlPlane(), callsNamed("control-plane-boot-1.13", "138 s"));
+});
+
+test("the lab answers as a real KubePrism", async () => {
+  const rig = await createRig();
+  for (const call of callsOf("kubeprism-1.13")) {
+    rig.os.faults.kubePrism = !call.name.endsWith("froze");
+    await compare(rig, [call]);
+  }
+});
+
+test("the lab answers as a real worker after a reset", async () => {
+  const rig = await createRig();
+  rig.os.storage.wipe(["EPHEMERAL", "STATE"]);
+  rig.host.press("reset", "test");
+  await until(() => expect(rig.os.stage()).toBe("maintenance"));
+  await compare(rig, callsOf("after-reset-1.13"));
+});
+
 test("the lab acknowledges a recovery from a broken snapshot, and etcd fails afterwards", async () => {
   const rig = await controlPlane({ member: false });
   expect(await rig.machine.etcd.failure()).toBeUndefined();

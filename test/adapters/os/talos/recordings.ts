@@ -27,7 +27,8 @@ export interface Recorded {
 /**
  * What Talos 1.12.11 and 1.13.9 answered in containers; `zless` shows the file. A container has no hardware, so `resources` are invented
  * values as Talos's own code encodes them. All secrets in it were made for the recording. The recordings upgrade, sick,
- * config-effects, metal, etcd-join-timeout and failed-upgrade are from Talos 1.13.9 in QEMU.
+ * config-effects, metal, etcd-join-timeout, failed-upgrade, after-reset, control-plane-boot, kubeprism and two-frozen are from Talos 1.13.9
+ * in QEMU. Seconds in a name count from the power-on, or from the freeze.
  */
 const recordings: {
   calls: Record<string, Recorded[]>;
