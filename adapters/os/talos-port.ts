@@ -81,8 +81,13 @@ export interface Talos {
   services(signal?: AbortSignal): Promise<readonly TalosService[]>;
   /** Needs no API server. Empty on a worker, and while the kubelet does not run. */
   staticPods(signal?: AbortSignal): Promise<readonly StaticPod[]>;
-  /** Whether the machine can connect to any API server, as its KubePrism last found; `undefined` if KubePrism is disabled. */
+  /**
+   * Whether KubePrism could last open a TCP connection to the cluster's endpoint or an API server; `undefined` if it is disabled. A load
+   * balancer accepts one without a backend, so only `false` says something about the API.
+   */
   reachesApi(signal?: AbortSignal): Promise<boolean | undefined>;
+  /** The addresses of the cluster's endpoint in the machine's configuration. A name that cannot be resolved is returned as it is. */
+  clusterEndpoint(signal?: AbortSignal): Promise<readonly string[] | undefined>;
   /** The end of the log of `<namespace>/<pod>:<container>`, or of `kubelet`. It may quote secrets. */
   containerLog(id: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** Empty unless the stage is `booting`. A service that crashes or waits is in `services`. */
@@ -96,7 +101,10 @@ export interface Talos {
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   /** The last upgrade that was started in this boot; `undefined` before 1.13, and if Talos's log of 1 MiB has none. */
   lastUpgrade(signal?: AbortSignal): Promise<InstallerRun | undefined>;
-  /** From 1.14 on an UnattendedInstallConfig installs while the stage is `booting`, and only this shows that it has not finished. */
+  /**
+   * From 1.14 on an UnattendedInstallConfig installs while the stage is `booting`, and only this shows that it has not finished. An ordinary
+   * installation shows here only after it has failed, until Talos reboots.
+   */
   unfinishedInstall(signal?: AbortSignal): Promise<UnfinishedInstall | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;

@@ -21,7 +21,7 @@ interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCep
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
 
-export type PublicTalos = Optional<Talos, "bootMarker" | "uptimeMs" | "origin" | "services" | "staticPods" | "reachesApi" | "containerLog"
+export type PublicTalos = Optional<Talos, "bootMarker" | "uptimeMs" | "origin" | "services" | "staticPods" | "reachesApi" | "clusterEndpoint" | "containerLog"
     | "bootErrors" | "unappliedSettings" | "lastUpgrade" | "unfinishedInstall" | "localDisks" | "links" | "rdmaPorts" | "volumes" | "macs"
     | "previousKernelLog" | "restartService" | "storedConfiguration" | "dryRun">;
 

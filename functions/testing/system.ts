@@ -112,6 +112,8 @@ export interface TalosFaults {
   unreachable: number;
   /** Its configuration disables KubePrism. */
   lacksKubePrism?: boolean;
+  /** Its cluster endpoint is a TCP load balancer with this address, which accepts connections without a backend. */
+  loadBalancer?: string;
   /** The identity that it reports; default the one in the inventory. */
   identity: Partial<SystemInformation>;
   /** If set, sequences (reboot, shutdown, reset, legacy upgrade) are acknowledged and end like this, but do nothing. */

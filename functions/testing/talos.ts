@@ -75,7 +75,12 @@ export function createFakeTalos(context: TalosContext): Talos {
       read("KubePrism status", () => {
         // It only opens connections, so an API server without etcd counts too.
         const listens = (one: FakeMachine) => one.facts.role === "control-plane" && around.timeline.now() - one.lastUp() < kubePrismLagMs;
-        return system.faults.lacksKubePrism ? undefined : context.machines().some(listens);
+        return system.faults.lacksKubePrism ? undefined : faults.loadBalancer !== undefined || context.machines().some(listens);
+      }),
+    clusterEndpoint: () =>
+      read("KubePrism endpoints", () => {
+        if (faults.loadBalancer !== undefined) return [faults.loadBalancer];
+        return context.machines().flatMap(({ facts: { address, role } }) => (role === "control-plane" && address) || []);
       }),
     bootErrors: () => read("boot errors", () => bootErrorsOf(machine)),
     system: () => read("system information", who),

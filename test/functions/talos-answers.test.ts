@@ -170,5 +170,5 @@ test("a machine whose unattended install has not finished is not taken for insta
   const rig = await cluster({ worker: { disposable: true } });
   rig.world.ports.talos.of(machine).unfinishedInstall = async () => ({ phase: "failed", error: "disk is full" });
   const { reason } = await endOf(rig, await rig.say("rebuild-requested", { machine }));
-  expect(reason).toContain("its installation is in the phase failed: disk is full");
+  expect(reason).toContain(`The Talos installer failed on ${machine}: disk is full`);
 });

@@ -39,6 +39,7 @@ const kinds: readonly LabKind[] = [
   kind("network", "HostnameStatuses.net"),
   kind("network", "LinkStatuses.net"),
   kind("k8s", "Nodenames.kubernetes"),
+  kind("k8s", "KubePrismEndpoints.kubernetes"),
   kind("k8s", "KubePrismStatuses.kubernetes"),
   kind("k8s", "NodeIPs.kubernetes"),
   kind("k8s", "StaticPodStatuses.kubernetes"),

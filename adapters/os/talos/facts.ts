@@ -1,6 +1,6 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { present } from "#events";
-import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode, UnfinishedInstall } from "../port.ts";
+import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode } from "../port.ts";
 import { type Ask, type Call, checkedMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { State } from "./gen/cosi_pb.ts";
@@ -132,19 +132,6 @@ export async function readSystem(ask: Ask, signal: AbortSignal | undefined): Pro
   });
 }
 
-/** Reads the state of an unattended installation; `undefined` if there is none, or it has finished. */
-export async function readUnfinishedInstall(
-  ask: Ask,
-  machine: string,
-  signal: AbortSignal | undefined,
-): Promise<UnfinishedInstall | undefined> {
-  if (!since((await readVersion(ask, machine, signal)).tag, 14)) return undefined;
-  const spec = await getResource(ask, runtime("UnattendedInstallStatuses", "unattended-install"), { operation: "install status", signal });
-  // Talos omits the first phase.
-  const phase = text(spec?.phase) ?? "pending";
-  return !spec || phase === "installed" ? undefined : { phase, ...present({ error: text(spec.error)?.slice(0, 300) }) };
-}
-
 /** The name and addresses that the kubelet is started with. */
 export async function readNode(ask: Ask, signal: AbortSignal | undefined): Promise<TalosNode | undefined> {
   const call = { operation: "node name and addresses", signal };
@@ -152,16 +139,6 @@ export async function readNode(ask: Ask, signal: AbortSignal | undefined): Promi
   const name = text((await getResource(ask, kind("Nodenames", "nodename"), call))?.nodename);
   const ips = name === undefined ? undefined : await getResource(ask, kind("NodeIPs", "kubelet"), call);
   return name === undefined || ips === undefined ? undefined : { name, addresses: strings(ips.addresses) };
-}
-
-/**
- * KubePrism opens a TCP connection to each API server every 20 s, and gives one up after four failures. The condition `nodeReady` would
- * not do: Talos keeps its last value while the API is down (controllers/k8s/kubeprism.go and node_status.go).
- */
-export async function readReachesApi(ask: Ask, signal: AbortSignal | undefined): Promise<boolean | undefined> {
-  const kind = { namespace: "k8s", type: "KubePrismStatuses.kubernetes.talos.dev", id: "k8s-loadbalancer" };
-  const healthy = (await getResource(ask, kind, { operation: "KubePrism status", signal }))?.healthy;
-  return healthy === "true" || healthy === "false" ? flag(healthy) : undefined;
 }
 
 export async function readMembers(ask: Ask, signal: AbortSignal | undefined): Promise<readonly TalosMember[]> {

@@ -14,11 +14,9 @@ import {
   readExtensions,
   readMembers,
   readNode,
-  readReachesApi,
   readSchematic,
   readStatus,
   readSystem,
-  readUnfinishedInstall,
   readUpgradePending,
   readUptimeMs,
 } from "./facts.ts";
@@ -27,6 +25,7 @@ import type { TalosAddress } from "./handshake.ts";
 import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices, readVolumes } from "./hardware.ts";
 import { readUnappliedSettings } from "./kernel-settings.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
+import { readClusterEndpoint, readReachesApi } from "./kubeprism.ts";
 import { readLastUpgrade } from "./last-upgrade.ts";
 import { bytesOf, readContainerLog, readDmesg } from "./logs.ts";
 import { createMaintenance } from "./maintenance.ts";
@@ -38,6 +37,7 @@ import { readServices } from "./services.ts";
 import { createSession } from "./session.ts";
 import { readStaticPods } from "./static-pods.ts";
 import type { Talosconfig } from "./talosconfig.ts";
+import { readUnfinishedInstall } from "./unfinished-install.ts";
 import { pullImage, upgrade } from "./upgrade.ts";
 import { readVersion } from "./versions.ts";
 
@@ -121,10 +121,11 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     services: (signal) => readServices(ask, clock, signal),
     staticPods: (signal) => readStaticPods(ask, signal),
     reachesApi: (signal) => readReachesApi(ask, signal),
+    clusterEndpoint: (signal) => readClusterEndpoint(ask, signal),
     containerLog: (id, signal) => readContainerLog(ask, id, signal),
     bootErrors: (signal) => readBootErrors(client, signal),
     unappliedSettings: (signal) => readUnappliedSettings(client, signal),
-    unfinishedInstall: (signal) => readUnfinishedInstall(ask, machine, signal),
+    unfinishedInstall: (signal) => readUnfinishedInstall(client, signal),
     lastUpgrade: (signal) => readLastUpgrade(client, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),

@@ -120,3 +120,44 @@ test("a real upgrade ends with exit code 0, and is pending only in the next boot
   const nextBoot = await replay(callsNamed("upgrade-1.13", "META key 6 in the next boot"));
   expect(await nextBoot.machine.upgradePending()).toBe(true);
 });
+
+const installLog = [
+  "Error: failed to format partition BOOT: input/output error",
+  '[talos] task install (1/1): failed: task "upgrade" failed: exit code 1',
+  "[talos] phase install (1/9): failed",
+];
+
+test.each([
+  ["rebooting", installLog, 'failed to format partition BOOT: input/output error (task "upgrade" failed: exit code 1)'],
+  ["installing", installLog.slice(1), 'task "upgrade" failed: exit code 1'],
+  ["installing", ["[talos] task install (1/1): starting"], undefined],
+  ["running", installLog, undefined],
+])("an installation's error is read from the kernel log in the stage %s (%#)", async (stage, lines, error) => {
+  const status = { ...callOf("after-reset-1.13", "machine status"), responses: [resource("machine", { stage })] };
+  const entries = lines.map((line) => encoded(DataSchema, { bytes: Buffer.from(`user: warning: [2026-01-01T00:00:00Z]: ${line}\n`) }));
+  const { machine } = await replay([status, { ...emptyDmesg, responses: entries }, callOf("after-reset-1.13", "version")]);
+  expect(await machine.unfinishedInstall()).toEqual(error && { phase: "failed", error });
+});
+
+test.each([
+  [["192.0.2.250", "192.0.2.10"], ["192.0.2.250"]],
+  [["localhost"], expect.arrayContaining(["127.0.0.1"])],
+  [[], undefined],
+])("the cluster's endpoint is the first of KubePrism's endpoints %j", async (hosts, addresses) => {
+  const request = { namespace: "k8s", type: "KubePrismEndpoints.kubernetes.talos.dev", id: "k8s-cluster" };
+  const endpoints = resource(request.id, { endpoints: hosts.map((host) => ({ host, port: 6443 })) });
+  const { machine } = await replay([answer("cosi.resource.State/Get", request, [endpoints])]);
+  expect(await machine.clusterEndpoint()).toEqual(addresses);
+});
+
+test("after a reset, the system disk is still known, and has none of the wiped partitions", async () => {
+  const calls = callsOf("after-reset-1.13");
+  // The system disk was recorded as a list, whose messages have the same fields.
+  const listed = callOf("after-reset-1.13", "system disk");
+  const system = { ...listed, method: "cosi.resource.State/Get", request: { ...listed.request, id: "system-disk" } };
+  const { machine } = await replay([...calls, system, list("Disks.block", [resource("vda", { size: 1 })])], { maintenance: true });
+  const [{ signatures, ...disk }] = await machine.maintenance.disks();
+  expect(disk).toMatchObject({ device: "/dev/vda", system: true });
+  expect(signatures.flatMap(({ label }) => label ?? [])).toEqual(["EFI", "BIOS", "BOOT", "META"]);
+  expect(signatures.filter(({ foreign }) => foreign)).toEqual([]);
+});
