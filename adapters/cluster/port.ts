@@ -421,3 +421,7 @@ export interface ServiceView {
   readonly namespace: string;
   readonly addresses: readonly string[];
 }
+
+/** The pets among these pods, as sorted `namespace/name`. */
+export const petsAmong = (pods: readonly PodView[]): string[] =>
+  pods.flatMap(({ irreplaceable, name, namespace }) => (irreplaceable === "pet" ? `${namespace}/${name}` : [])).toSorted();

@@ -1,4 +1,4 @@
-import { type Cluster, type NodeView, workloadOf } from "#adapters/cluster/port.ts";
+import { type Cluster, type NodeView, petsAmong, workloadOf } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   createSeenHealthy,
@@ -15,7 +15,8 @@ import {
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { askQuorum, askWorkers } from "../probes/quorum.ts";
+import { askQuorum } from "../probes/quorum.ts";
+import { canWorkersWitness } from "../probes/worker-witness.ts";
 import { quorumLoss } from "./etcd-problems.ts";
 import { createProposer } from "./proposals.ts";
 import {
@@ -68,22 +69,24 @@ export function quorumLossController(
     if (next && !isSameJson(next, last ?? null)) await lastNodeRecord.change(store, machine, () => next);
   };
 
-  const storeDaemonSets = async (machine: string, signal: AbortSignal): Promise<void> => {
+  const storePods = async (machine: string, signal: AbortSignal): Promise<void> => {
     const pods = await cluster.pods(machine, signal).catch(ignoreDeviceFailure);
     if (!pods) return;
     const daemonSets = pods.filter(({ daemonSet, deleting, ready }) => daemonSet && ready && !deleting).map(workloadOf);
+    const pets = petsAmong(pods);
     await lastNodeRecord.change(store, machine, (last) =>
-      !last || isSameJson(last.daemonSets ?? [], daemonSets) ? undefined : { ...last, daemonSets },
+      !last || isSameJson(last, { ...last, daemonSets, pets }) ? undefined : { ...last, daemonSets, pets },
     );
   };
 
   /** Stores the facts that no watch announces. */
   const storeReadings = async (signal: AbortSignal): Promise<void> => {
-    if (clock.mono() - readAt < resyncMs / 2) return;
-    readAt = clock.mono();
-    for (const [machine, { ready }] of nodes) if (ready === "true") await storeDaemonSets(machine, signal);
-    if (ports.policy.quorumLoss !== "power-cycle") return;
-    const hasWitness = (await askWorkers(ports)).withApi.length > 0;
+    const isDue = clock.mono() - readAt >= resyncMs / 2;
+    if (isDue) readAt = clock.mono();
+    for (const [machine, { ready }] of nodes)
+      if (ready === "true" && (isDue || !(await lastNodeRecord.inPicture(picture, machine))?.pets)) await storePods(machine, signal);
+    if (!isDue || ports.policy.quorumLoss !== "power-cycle") return;
+    const hasWitness = await canWorkersWitness(ports, signal);
     await workerWitnessRecord.change(store, (stored) => (stored === hasWitness ? undefined : hasWitness));
   };
 

@@ -43,6 +43,8 @@ export interface LastNode {
   readonly marks: readonly MaintenanceMark[];
   /** The DaemonSets that were ready on it at the last reading. */
   readonly daemonSets?: readonly string[];
+  /** Its pet pods at the last reading. Absent before the first reading, and in the records of 0.6.0. */
+  readonly pets?: readonly string[];
 }
 
 export const lastNodeRecord = machineRecord<LastNode>("seen", "control-plane-node.");

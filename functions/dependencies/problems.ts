@@ -11,6 +11,11 @@ interface Wording {
 }
 
 const wordings: Readonly<Record<Role, Wording>> = {
+  api: {
+    name: "kubeconfig's server",
+    fails: "Lightsout loses the Kubernetes API",
+    fix: "Set the server in the kubeconfig to a virtual IP or a load balancer of all control planes",
+  },
   outlet: {
     name: "outlet service",
     fails: "its outlets cannot be switched",
@@ -53,6 +58,7 @@ export function describeDependency(dependency: Dependency, unprotected: readonly
   const isFault = unprotected.length > 0 || (role === "chat" ? isLastChat : isEssential && !hasAlternative);
   const hosts = listed([...new Set(endpoints.map(({ host }) => host))]);
   const consequence = (): string => {
+    if (role === "api") return `if it hangs, ${fails} and cannot recover it`;
     if (unprotected.length > 0) return `${listed(unprotected)} cannot be power-cycled while running it`;
     if (isLastChat) return "if the cluster fails, nobody gets the urgent message";
     return hasAlternative && role !== "chat" ? "if the cluster fails, only the other servers remain" : `if the cluster fails, ${fails}`;
@@ -60,7 +66,7 @@ export function describeDependency(dependency: Dependency, unprotected: readonly
   return {
     severity: isFault ? "normal" : "news",
     machines: unprotected,
-    what: `The ${name} at ${hosts} runs in the cluster: ${consequence()}`,
+    what: `The ${name} at ${hosts} ${role === "api" ? `is ${location.text}` : "runs in the cluster"}: ${consequence()}`,
     why: `Its address belongs to ${location.text}`,
     hands: fix,
     commands: [lightsout("doctor")],

@@ -1,5 +1,5 @@
 import type { Fault, FleetPicture, RuntimeContext } from "#events";
-import type { Dependency } from "./rules/find.ts";
+import type { Dependency, Role } from "./rules/find.ts";
 
 type Instance = Pick<RuntimeContext, "picture">;
 
@@ -10,12 +10,12 @@ const byInstance = new WeakMap<FleetPicture, ReadonlyMap<string, readonly Depend
 export function keepDependencies({ picture }: Instance, dependencies: readonly Dependency[]): void {
   const byMachine = new Map<string, Dependency[]>();
   for (const dependency of dependencies)
-    for (const machine of dependency.selfSwitched) byMachine.set(machine, [...(byMachine.get(machine) ?? []), dependency]);
+    for (const machine of dependency.selfHosted) byMachine.set(machine, [...(byMachine.get(machine) ?? []), dependency]);
   byInstance.set(picture, byMachine);
 }
 
-/** The server that switches a machine's outlets or BMC, if the machine may run that server itself. */
-export const selfSwitchedBy = ({ picture }: Instance, machine: string, role: "outlet" | "bmc"): Dependency | undefined =>
+/** The server in this role that a machine's recovery needs, if the machine may run that server itself. */
+export const selfHostedBy = ({ picture }: Instance, machine: string, role: Role): Dependency | undefined =>
   byInstance
     .get(picture)
     ?.get(machine)

@@ -1,12 +1,14 @@
 import type { Resolver } from "#adapters/dns/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
+import { isIndispensable } from "../probes/etcd-picture.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type ClusterAddresses, type Dependency, type Endpoint, findDependencies } from "./rules/find.ts";
 
 /** What Lightsout connects to, and how the names are resolved. */
 export interface DependencySources {
-  readonly endpoints: readonly Endpoint[];
+  /** Read each time, because the kubeconfig may change without a reload. */
+  readonly endpoints: () => readonly Endpoint[];
   readonly resolver: Resolver;
   readonly inventory: Inventory;
   readonly configs: Pick<MachineConfigs, "virtualAddresses">;
@@ -15,7 +17,7 @@ export interface DependencySources {
 /** The host names and addresses that a recovery or a notification needs. Those of single machines come last. */
 export function hostsOf({ endpoints, inventory }: Pick<DependencySources, "endpoints" | "inventory">): string[] {
   const ofMachines = inventory.machines().flatMap(({ address }) => address ?? []);
-  return [...new Set([...endpoints.map(({ host }) => host), ...ofMachines])];
+  return [...new Set([...endpoints().map(({ host }) => host), ...ofMachines])];
 }
 
 /** Compares the last known addresses of the endpoints and of this host's DNS servers with those of the cluster. */
@@ -27,9 +29,14 @@ export async function surveyDependencies(
   const machines = inventory.machines().map(({ address, name }) => ({ name, addresses: address ? resolver.known(address) : [] }));
   const controlPlane = inventory.machines().find(({ role }) => role === "control-plane");
   const virtual = (controlPlane && (await configs.virtualAddresses(controlPlane.name))) ?? [];
-  return findDependencies([...endpoints, ...resolvers], { ...seen, machines, virtual }, resolver.known);
+  const found = findDependencies([...endpoints(), ...resolvers], { ...seen, machines, virtual }, resolver.known);
+  // One or two control planes lose the API with any of them, whatever its address, and are recovered without it.
+  const takesQuorum = (machine: string): boolean => inventory.has(machine) && isIndispensable(machine, { inventory });
+  return found.filter(({ role, selfHosted }) => role !== "api" || !selfHosted.some(takesQuorum));
 }
 
-/** The machines whose usual power method depends on a server that they may run. For a machine with a BMC, outlets are only a fallback. */
-export const exposedBy = ({ role, selfSwitched }: Dependency, inventory: Inventory): string[] =>
-  selfSwitched.filter((machine) => (role === "outlet") === isCutByOutlets(inventory.machine(machine)));
+/** The machines whose usual recovery depends on a server that they may run. For a machine with a BMC, outlets are only a fallback. */
+export const exposedBy = ({ role, selfHosted }: Dependency, inventory: Inventory): string[] =>
+  selfHosted.filter((machine) =>
+    role === "api" ? inventory.has(machine) : (role === "outlet") === isCutByOutlets(inventory.machine(machine)),
+  );

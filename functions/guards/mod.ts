@@ -1,4 +1,5 @@
 import { type Clock, cached, createStorms, type GuardSources, powerRecord } from "#events";
+import { lastNodeRecord } from "../control-plane/records.ts";
 import type { Ports } from "../define.ts";
 import { readBoots } from "../fleet/boots.ts";
 import { drillLapsed } from "../fleet/drills.ts";
@@ -129,7 +130,11 @@ export function createGuards(
     }),
     ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
     ...(repairsSick(ports) ? [sickStormGuard(ports, runtime)] : []),
-    petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
+    petGuard({
+      inventory: ports.inventory,
+      pods: (machine) => ports.cluster.pods(machine),
+      lastPets: async (machine) => (await lastNodeRecord.get(runtime.store, machine))?.pets,
+    }),
     repeatGuard({
       incidents: cached(clock, followLosses(runtime.store, now)),
       replicas: (workloads) => ports.cluster.replicas(workloads),

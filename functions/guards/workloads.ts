@@ -1,4 +1,4 @@
-import type { PodView } from "#adapters/cluster/port.ts";
+import { type PodView, petsAmong } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent } from "#events";
 import { byOperator, disrupts, isConfirmedCorrection, recovers, restoresQuorum, takesDown } from "../rules/acts.ts";
@@ -20,8 +20,23 @@ export function selfProtectionGuard(inventory: Inventory): BuiltinGuard {
   };
 }
 
-/** Asks for approval for machines that are declared as pets or run pet pods. */
-export function petGuard(options: { inventory: Inventory; pods: (machine: string) => Promise<readonly PodView[]> }): BuiltinGuard {
+/**
+ * Asks for approval for machines that are declared as pets or run pet pods. While etcd has no quorum, the pods that were last seen count.
+ */
+export function petGuard(options: {
+  inventory: Inventory;
+  pods: (machine: string) => Promise<readonly PodView[]>;
+  /** The stored pets of a control plane; `undefined` if its pods have not been read. */
+  lastPets: (machine: string) => Promise<readonly string[] | undefined>;
+}): BuiltinGuard {
+  const petsOn = async (intent: ActIntent): Promise<readonly string[] | undefined> => {
+    if (restoresQuorum(intent)) return options.lastPets(intent.machine);
+    const pods = await options.pods(intent.machine).catch((error: unknown) => {
+      if (isConfirmedCorrection(intent)) return [];
+      throw error;
+    });
+    return petsAmong(pods);
+  };
   return {
     name: "pet",
     concerns: disrupts,
@@ -32,12 +47,8 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       // The run drains the machine first, and asks about the pods that it cannot move. Others may start until the machine goes down.
       if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
         return declared[0] === undefined ? allow("an operator requested it") : ask(declared[0]);
-      const all = await options.pods(machine).catch((error: unknown) => {
-        if (isConfirmedCorrection(intent) || restoresQuorum(intent)) return [];
-        throw error;
-      });
-      const pods = all.filter((pod) => pod.irreplaceable === "pet");
-      const names = pods.map((pod) => `${pod.namespace}/${pod.name}`).toSorted();
+      const names = await petsOn(intent);
+      if (!names) return ask([...declared, `The pods on ${machine} have not been read yet, so it may run pets`].join(". "));
       const running = names.length === 0 ? [] : [`Pets run on ${machine}: ${names.join(", ")}`];
       const reasons = [...declared, ...running];
       return reasons.length === 0

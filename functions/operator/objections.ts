@@ -5,18 +5,23 @@ import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
+import { doubtWithoutQuorum, type RecoveryPath, recoveryPathsIn } from "./recovery-path.ts";
 
 type Limit = Objection & { readonly code: ReasonKey };
 
 /** Returns a function that lists the limits of a machine's power method, and then the objections of the guards. */
 export function createObjections(look: FleetView, guards: readonly Guard[], only?: Prospect): (machine: Machine) => Promise<Objection[]> {
   const preflight = createPreflight(guards, look.runtime.specs, only);
+  const pathOf = recoveryPathsIn(look);
   return async (machine) => {
     const { bmc, mains, name } = machine;
-    const against = await preflight(name);
-    if (!mains) return [...(await ofBmc(machine, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
+    const path = await pathOf(name);
+    const against = [...(await preflight(name, path))];
+    const doubt = await doubtWithoutQuorum(name, path, look);
+    if (doubt) against.push({ against: ["recovery"], guard: "quorum-loss", says: "ask", ...doubt });
+    if (!mains) return [...(await ofBmc(machine, path, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
     // Outlets that answer prove nothing before a drill.
-    if (!isCutByOutlets(machine) || whyUnproven(machine, await look.runtime.settings.drill(name)) === undefined) return [...against];
+    if (!isCutByOutlets(machine) || whyUnproven(machine, await look.runtime.settings.drill(name)) === undefined) return against;
     return [ofUnprovenOutlets(machine), ...against.filter(({ guard, says }) => guard !== "mains" || says !== "ask")];
   };
 }
@@ -30,15 +35,15 @@ const ofUnprovenOutlets = (machine: Machine): Limit => ({
 });
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
-async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Limit[]> {
+async function ofBmc({ bmc, name }: Machine, path: RecoveryPath, { ports, silent }: FleetView): Promise<Limit[]> {
   if (!bmc) {
     const reason = "it has no BMC: Lightsout monitors it, but you must power it on and off manually";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
   }
-  if (wakesOnly({ bmc }))
-    return [
-      { against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it, not force it off" },
-    ];
+  if (wakesOnly({ bmc })) {
+    const reason = "Lightsout can only wake it, not force it off";
+    return [{ against: ["recovery"], guard: "bmc", says: path.withoutQuorum ? "refuse" : "ask", code: "wake-only", reason }];
+  }
   const power = ports.power.of(name);
   const can = await power.capabilities().catch(ignoreDeviceFailure);
   if (!can || can.has("prove-off") || silent.get(name)) return [];

@@ -1,10 +1,8 @@
 import {
   type ActIntent,
   type ActVerb,
-  type EventDefinition,
   type FunctionSpec,
   type Guard,
-  nodeLost,
   powerOffRequested,
   powerOnRequested,
   previews,
@@ -12,7 +10,7 @@ import {
   verdictOfError,
 } from "#events";
 import { preflightRun } from "../rules/acts.ts";
-import { isRestart } from "../rules/budget.ts";
+import { pathWithQuorum, type RecoveryPath } from "./recovery-path.ts";
 
 /**
  * What a person wants to know in advance: whether Lightsout could recover the machine by itself, and whether they could switch it off or
@@ -32,41 +30,33 @@ export interface Objection {
 
 interface Case {
   readonly prospect: Prospect;
-  readonly on: EventDefinition;
+  /** The function that would act, if there is one. */
+  readonly spec: FunctionSpec | undefined;
   readonly verb: ActVerb;
-  /** Whether a person asks for it. */
-  readonly person: boolean;
 }
 
-const cases: readonly Case[] = [
-  { prospect: "recovery", on: nodeLost as unknown as EventDefinition, verb: "force-off", person: false },
-  { prospect: "off", on: powerOffRequested as unknown as EventDefinition, verb: "power-off", person: true },
-  { prospect: "on", on: powerOnRequested as unknown as EventDefinition, verb: "power-on", person: true },
-];
-
-/** The function that recovers lost machines: the built-in one, its replacement, or else another that restarts them. */
-export function recoveryIn(specs: readonly FunctionSpec[]): FunctionSpec | undefined {
-  const able = specs.filter(({ acts, on }) => on.type === nodeLost.type && acts.some(isRestart));
-  return able.find(({ own }) => own !== "added") ?? able[0];
-}
-
-/** The guard `lost` can only judge a machine that is lost: it would object to every healthy one. */
-const later = ["lost"];
+/** These guards can only judge a machine that is silent: they would object to every healthy one. */
+const later = ["lost", "quorum-loss"];
 
 /**
  * Returns a function that tells what the guards would object to if Lightsout acted on a machine now. Nothing is reserved, recorded or sent.
+ * A recovery takes the usual path, unless another one is passed.
  */
 export function createPreflight(
   guards: readonly Guard[],
   specs: readonly FunctionSpec[],
   only?: Prospect,
-): (machine: string) => Promise<readonly Objection[]> {
+): (machine: string, path?: RecoveryPath) => Promise<readonly Objection[]> {
   const asked = previews(guards).filter(({ name }) => !later.includes(name));
-  const known = cases.flatMap((one) => {
-    const spec = one.prospect === "recovery" ? recoveryIn(specs) : specs.find(({ on, acts }) => on === one.on && acts.includes(one.verb));
-    return spec && (only === undefined || only === one.prospect) ? [{ ...one, spec }] : [];
+  const usual = pathWithQuorum(specs);
+  const request = (prospect: Prospect, event: object, verb: ActVerb): Case => ({
+    prospect,
+    verb,
+    spec: specs.find(({ on, acts }) => on === event && acts.includes(verb)),
   });
-  return async (machine) => {
+  const requests = [request("off", powerOffRequested, "power-off"), request("on", powerOnRequested, "power-on")];
+  return async (machine, path = usual) => {
+    const recovery: Case = { prospect: "recovery", spec: path.functions.at(-1), verb: "force-off" };
     const found: (Objection & { readonly against: Prospect[] })[] = [];
     const note = (prospect: Prospect, guard: string, { code = guard, reason, says }: Pick<Verdict, "code" | "reason" | "says">) => {
       if (says === "allow") return;
@@ -74,7 +64,8 @@ export function createPreflight(
       if (same) same.against.push(prospect);
       else found.push({ against: [prospect], guard, says, code, reason });
     };
-    for (const one of known) {
+    for (const one of [recovery, ...requests]) {
+      if (!one.spec || (only !== undefined && only !== one.prospect)) continue;
       const intent = intentOf(machine, one, one.spec);
       // Nothing is reserved or approved here, so this needs less than `askGuards` does. A list asks it for thousands of machines.
       for (const guard of asked) {
@@ -91,19 +82,19 @@ export function createPreflight(
 
 const nothing: ReadonlyMap<string, number> = new Map();
 
-const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpec): ActIntent => ({
+const intentOf = (machine: string, { prospect, verb }: Case, spec: FunctionSpec): ActIntent => ({
   run: preflightRun,
   function: spec,
   event: {
     specversion: "1.0",
     id: "preflight",
     source: "lightsout/preflight",
-    type: on.type,
+    type: spec.on.type,
     subject: machine,
     datacontenttype: "application/json",
-    lsversion: on.version,
+    lsversion: spec.on.version,
     data: { machine },
-    ...(person && { lsactor: "an operator" }),
+    ...(prospect !== "recovery" && { lsactor: "an operator" }),
   },
   step: "preflight",
   machine,

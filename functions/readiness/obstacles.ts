@@ -1,5 +1,4 @@
-import { type BucketCopy, controlPlaneLost, pausesIn, quorumLost } from "#events";
-import { lastEtcdReading, workerWitnessRecord } from "../control-plane/records.ts";
+import type { BucketCopy } from "#events";
 import { flashRecord } from "../firmware/records.ts";
 import { flashOf } from "../firmware/rules/flash.ts";
 import { readFacts } from "../fleet/read-facts.ts";
@@ -19,10 +18,8 @@ export interface Obstacle extends Omit<Unready, "state">, Pick<Objection, "says"
 
 type Cause = Pick<Obstacle, "key" | "since">;
 
-/** Returns a function that gives an objection the key of its cause, where one guard has several. `undefined`: another recovery passes it. */
-export function createObstacles(
-  look: FleetView,
-): (machine: string, objection: Objection, seen: BucketCopy<"seen">) => Promise<Obstacle | undefined> {
+/** Returns a function that gives an objection the key of its cause, where one guard has several. */
+export function createObstacles(look: FleetView): (machine: string, objection: Objection, seen: BucketCopy<"seen">) => Promise<Obstacle> {
   const { ports, runtime } = look;
   const isSmall = controlPlanesOf(ports).length <= 2;
   const talosconfig = runtime.localProblems.all().find(({ kind }) => kind === "talosconfig");
@@ -37,35 +34,12 @@ export function createObstacles(
       return { says, key: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };
     if (guard === "firmware" && says === "ask") return { says, key: "firmware/abandoned", reason };
     if (guard === "firmware") return { says, key: guard, reason, since: flashOf(flashRecord.in(seen, machine) ?? { machine })?.since };
-    if (guard !== "quorum") return { says, key: isReasonKey(code) ? code : { unclassified: code }, reason };
-    if (says !== "wait") return { says, key: says === "refuse" ? "role" : "no-etcd-access", reason };
+    if (code !== "quorum-loss" && guard !== "quorum") return { says, key: isReasonKey(code) ? code : { unclassified: code }, reason };
+    if (guard === "quorum" && says !== "wait") return { says, key: says === "refuse" ? "role" : "no-etcd-access", reason };
     if (talosconfig) return { says, key: "talosconfig", reason: `${reason}. ${talosconfig.what}` };
     ofQuorum ??= isSmall ? Promise.resolve({ key: "few-control-planes" }) : causeOfQuorum(look);
-    if (!(await takesQuorumAlong(machine, look))) return { says, reason, ...(await ofQuorum) };
-    const approval = await approvalWithoutQuorum(machine, look);
-    return approval === undefined ? undefined : { says: "ask", reason: `${reason}. ${approval}`, ...(await ofQuorum) };
+    return { says, reason, ...(await ofQuorum) };
   };
-}
-
-/** Whether etcd would lose its quorum if the machine hung, and `quorum-lost` would then power-cycle it. */
-async function takesQuorumAlong(machine: string, { ports, runtime }: FleetView): Promise<boolean> {
-  const pauseOf = await pausesIn(runtime.picture);
-  const isActive = (event: object): boolean => runtime.specs.some(({ id, on }) => on === event && !pauseOf(id)?.isPaused);
-  if (!isActive(quorumLost) || !isActive(controlPlaneLost)) return false;
-  const all = controlPlanesOf(ports);
-  if (all.length <= 2) return true;
-  const { members, statuses = [] } = (await lastEtcdReading(runtime)) ?? {};
-  const others = statuses.filter((status) => status.machine !== machine && !status.learner);
-  return members !== undefined && 2 * others.length <= members.filter(({ learner }) => !learner).length;
-}
-
-/** Why that power cycle would need approval; `undefined` if it would not. */
-async function approvalWithoutQuorum(machine: string, { ports, runtime }: FleetView): Promise<string | undefined> {
-  const asks = "If it hangs, Lightsout asks before it power-cycles it";
-  if (ports.policy.quorumLoss !== "power-cycle") return `${asks}. To skip the approval, set guards.quorumLoss: power-cycle`;
-  const hasMember = (await lastEtcdReading(runtime))?.statuses.some((status) => status.machine !== machine && !status.learner);
-  const hasWitness = hasMember || (await workerWitnessRecord.inPicture(runtime.picture));
-  return hasWitness ? undefined : `${asks}, because no other etcd member and no worker with KubePrism could confirm the outage`;
 }
 
 /** A control plane that a person or a run has taken away blocks the others, which is no fault of theirs. */

@@ -14,11 +14,13 @@ import {
   worstVerdict,
 } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
-import { faultOf, selfSwitchedBy } from "../dependencies/records.ts";
+import { faultOf, selfHostedBy } from "../dependencies/records.ts";
+import type { Role } from "../dependencies/rules/find.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
 import { isOnTrial, trialRecord } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
-import { type Objection, recoveryIn } from "../operator/preflight.ts";
+import type { Objection } from "../operator/preflight.ts";
+import { type RecoveryPath, recoveryPathsIn } from "../operator/recovery-path.ts";
 import { hindranceOfDiagnosis, withoutAddress } from "../recovery/rules/preconditions.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { faultsRecord, isUnusable } from "../supervision/records.ts";
@@ -32,14 +34,21 @@ const states = { refuse: "blocked", observe: "observe", wait: "blocked", ask: "a
 const siteWide = ["store", "clock", "kubeconfig", "rbac"] as const;
 
 /**
- * Returns a function that predicts what happens if a machine hangs now. The guards decide, in the order in which a run weighs their
- * verdicts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be read, the
+ * Returns a function that predicts what happens if a machine hangs now. The guards judge the run that would act, and the worst
+ * verdict counts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be read, the
  * preconditions of a loss, a cluster that accepts writes, and a machine that other work does not occupy.
  */
 export function createPrediction(look: FleetView): (facts: MachineFacts, objections: readonly Objection[]) => Promise<Readiness> {
   const ofSite = unreadySite(look);
   const obstacleOf = createObstacles(look);
   const classify = createClassifier(look.runtime);
+  const pathOf = recoveryPathsIn(look);
+  const pathProblems = new Map<string, Promise<Unready | undefined>>();
+  const ofPath = (path: RecoveryPath): Promise<Unready | undefined> => {
+    const found = pathProblems.get(path.event) ?? unreadyPath(path, look.runtime);
+    pathProblems.set(path.event, found);
+    return found;
+  };
   let stored: Promise<Stored> | undefined;
 
   const find = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
@@ -50,22 +59,27 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
         : { state: "blocked", key: "asleep", reason: "it is asleep" };
     if (ofSite) return ofSite;
     stored ??= readStored(look);
-    const { isAccepted, ofEtcd, ofFunction, seen } = await stored;
+    const { isAccepted, ofEtcd, seen } = await stored;
     if (!node) {
       const key = healthyRecord.in(seen, machine.name) && !facts.run ? "no-node/deleted" : "no-node";
       return { state: "blocked", key, reason: "it has no Node, so Lightsout cannot see whether it hangs" };
     }
-    if (ofFunction) return ofFunction;
+    const path = await pathOf(machine.name);
+    const unready = await ofPath(path);
+    if (unready) return unready;
 
     const failure = look.silent.get(machine.name);
     const isUnread = !look.isLive && (machine.bmc ? !power?.bmc && !power?.identityError : machine.mains && !power);
-    const ofPower = failure ? failedPower(facts, failure) : isUnread && unreadPower(look);
+    const ofPower = failure ? failedPower(facts, failure, path) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
     const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
-    obstacles.push(ofEtcd, unmetPrecondition(facts, look, seen), ofPower ? undefined : hindranceOfBmc(facts, seen));
-    obstacles.push(dependencyOnItself(facts, look, isAccepted));
+    // The recovery without quorum writes nothing to the cluster, and does not need its API.
+    if (!path.withoutQuorum) obstacles.push(ofEtcd, dependencyOnItself(machine.name, "api", look, isAccepted));
+    obstacles.push(unmetPrecondition(facts, look, seen), ofPower ? undefined : hindranceOfBmc(facts, seen));
+    const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && failure !== undefined);
+    obstacles.push(dependencyOnItself(machine.name, usesOutlets ? "outlet" : "bmc", look, isAccepted));
     const worst = worstVerdict(obstacles.filter((obstacle) => obstacle !== undefined));
     return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
   };
@@ -74,7 +88,6 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
 
 /** What is read once for all machines. */
 interface Stored {
-  readonly ofFunction: Unready | undefined;
   readonly ofEtcd: Obstacle | undefined;
   readonly seen: BucketCopy<"seen">;
   readonly isAccepted: (dependency: Fault) => boolean;
@@ -85,16 +98,21 @@ async function readStored({ runtime }: FleetView): Promise<Stored> {
   const reason = `etcd has the alarm ${alarm} and accepts no writes, so no Node can be marked as lost or cordoned`;
   return {
     ofEtcd: alarm && { says: "wait", key: "etcd-alarm", reason },
-    ofFunction: await unreadyFunction(runtime),
     seen: await bucketCopy(runtime.picture, "seen"),
     isAccepted: await readAccepted(runtime.picture, "dependency"),
   };
 }
 
-/** Why the function that recovers machines would not run. */
-async function unreadyFunction({ picture, specs }: FleetView["runtime"]): Promise<Unready | undefined> {
-  const id = recoveryIn(specs)?.id;
-  if (id === undefined) return { state: "blocked", key: "no-function", reason: "no function restarts a machine after node-lost" };
+/** Why the controller or the functions of a recovery would not run. */
+async function unreadyPath({ controller, event, functions }: RecoveryPath, runtime: FleetView["runtime"]): Promise<Unready | undefined> {
+  // Another instance may still detect a loss.
+  const broken = controllerHealth(runtime).find((health) => health.name === controller && isBroken(health));
+  if (broken) return { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
+  if (functions.length === 0) return { state: "blocked", key: "no-function", reason: `no function restarts a machine after ${event}` };
+  return (await Promise.all(functions.map(({ id }) => unreadyFunction(id, runtime)))).find((one) => one !== undefined);
+}
+
+async function unreadyFunction(id: string, { picture }: FleetView["runtime"]): Promise<Unready | undefined> {
   const [pauseOf, faults = {}] = await Promise.all([pausesIn(picture), faultsRecord.inPicture(picture)]);
   const pause = pauseOf(id);
   const fault = Object.values(faults).find((one) => one.function === id && isUnusable(one, pause));
@@ -126,13 +144,16 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
   return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
 }
 
-/** A machine that hangs may take the server that switches its power down with it. */
-function dependencyOnItself({ machine }: MachineFacts, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
-  const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && look.silent.get(machine.name) !== undefined);
-  const found = selfSwitchedBy(look.runtime, machine.name, usesOutlets ? "outlet" : "bmc");
+/** A machine that hangs may take a server that its recovery needs down with it. */
+function dependencyOnItself(machine: string, role: Role, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
+  const found = selfHostedBy(look.runtime, machine, role);
   if (!found) return undefined;
-  const key = isAccepted(faultOf(found, machine.name)) ? "dependency/accepted" : "dependency";
-  return { says: "wait", key, reason: `it may run the server that switches its power, whose address belongs to ${found.location.text}` };
+  const key = isAccepted(faultOf(found, machine)) ? "dependency/accepted" : "dependency";
+  const reason =
+    role === "api"
+      ? "the kubeconfig names this machine, so Lightsout would lose the Kubernetes API with it. Use a virtual IP or a load balancer"
+      : `it may run the server that switches its power, whose address belongs to ${found.location.text}`;
+  return { says: "wait", key, reason };
 }
 
 function hindranceOfBmc({ machine }: MachineFacts, seen: Stored["seen"]): Obstacle | undefined {
@@ -148,10 +169,7 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   }
   if (ports.cluster.absent)
     return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
-  if (!nodes) return { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
-  // Another instance may still detect a loss.
-  const broken = controllerHealth(runtime).find((health) => health.name === "recovery" && isBroken(health));
-  return broken && { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
+  return nodes ? undefined : { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
 }
 
 const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>
@@ -159,10 +177,11 @@ const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>
     ? { says: "refuse", key: "bmc-disproved", reason: "its BMC has reported Off while it ran, and has not followed the power since" }
     : undefined;
 
-function failedPower({ entry, machine, power }: MachineFacts, { cause, why }: PowerFailure): Obstacle {
+function failedPower({ entry, machine, power }: MachineFacts, { cause, why }: PowerFailure, path: RecoveryPath): Obstacle {
   const key = `bmc-${cause ?? "unreachable"}` as const;
-  // If a BMC fails, the recovery asks for approval to use the outlets, unless that was tried already.
-  if (machine.mains && !isCutByOutlets(machine) && !failedRevival(entry, power)) return { says: "ask", key, reason: why };
+  // If a BMC fails, the usual recovery asks for approval to use the outlets, unless that was tried already.
+  if (!path.withoutQuorum && machine.mains && !isCutByOutlets(machine) && !failedRevival(entry, power))
+    return { says: "ask", key, reason: why };
   return { says: "wait", key, reason: why, isUnknown: cause !== "login" && cause !== "certificate" };
 }
 

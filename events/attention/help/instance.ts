@@ -129,8 +129,12 @@ export const instanceHelp = {
   },
   dependency: {
     meaning: "A server that Lightsout needs has an address of the cluster that it manages, so the server can fail with that cluster.",
-    causes: "Home Assistant, a chat service, a monitor, DNS, NATS or S3 runs in the cluster, or is reached through its ingress.",
-    steps: [step("See what would fail", "lightsout doctor"), step("Move the server out of the cluster")],
+    causes:
+      "Home Assistant, a chat service, a monitor, DNS, NATS or S3 runs in the cluster, or is reached through its ingress. Or the kubeconfig names one machine.",
+    steps: [
+      step("See what would fail", "lightsout doctor"),
+      step("Move the server out of the cluster. In the kubeconfig, use a virtual IP or a load balancer"),
+    ],
   },
   clock: {
     meaning: "The clock of Lightsout's host is over 2 minutes off from the Kubernetes API server, or outside its certificate's validity.",

@@ -1,7 +1,7 @@
 import type { NodeView, ServiceView } from "#adapters/cluster/port.ts";
 
 /** What Lightsout uses a server for. */
-export type Role = "outlet" | "bmc" | "chat" | "heartbeat" | "resolver" | "store" | "snapshots" | "ups" | "boot-images" | "sign-on";
+export type Role = "api" | "outlet" | "bmc" | "chat" | "heartbeat" | "resolver" | "store" | "snapshots" | "ups" | "boot-images" | "sign-on";
 
 /** A server that Lightsout needs. It contains no secret. */
 export interface Endpoint {
@@ -40,8 +40,8 @@ export interface Dependency {
   readonly endpoints: readonly Endpoint[];
   /** Enough other servers of this role are not known to be in the cluster. */
   readonly hasAlternative: boolean;
-  /** The machines that may run the server that switches their own power. */
-  readonly selfSwitched: readonly string[];
+  /** The machines that may run this server, and whose own recovery needs it. */
+  readonly selfHosted: readonly string[];
 }
 
 /** Kubernetes forwards these ports of every Node to a pod on any Node. */
@@ -85,7 +85,13 @@ export function findDependencies(
 ): Dependency[] {
   const index = indexLocations(cluster);
   const locate = ({ host, port, role }: Endpoint): Location | undefined => {
-    const [found] = addressesOf(host).flatMap((address) => index.get(canonical(address)) ?? []);
+    const all = addressesOf(host).map((address) => index.get(canonical(address)));
+    const found = all.find((location) => location !== undefined);
+    // The API always runs in the cluster. That matters only if every address of it leads to the same machine.
+    if (role === "api")
+      return !isNodePort(port) && all.every((location) => location?.machine !== undefined && location.machine === found?.machine)
+        ? found
+        : undefined;
     if (!found || found.isService) return found;
     if (isNodePort(port)) return { id: `port-${port}`, text: `the NodePort ${port}`, isService: true };
     // Intel AMT shares its machine's address, and Proxmox runs on a machine without being part of the cluster.
@@ -102,14 +108,14 @@ export function findDependencies(
   return [...groups.values()].flatMap((group): Dependency[] => {
     if (!group[0]) return [];
     const { endpoint, location } = group[0];
-    const switched = new Set(group.flatMap((one) => one.endpoint.machine ?? []));
+    const served = new Set(group.flatMap((one) => (endpoint.role === "api" ? location : one.endpoint).machine ?? []));
     return [
       {
         role: endpoint.role,
         location,
         endpoints: group.map((one) => one.endpoint),
         hasAlternative: redundant.has(endpoint.role),
-        selfSwitched: [...switched].filter((machine) => machine === (location.machine ?? machine)),
+        selfHosted: [...served].filter((machine) => machine === (location.machine ?? machine)),
       },
     ];
   });

@@ -5,7 +5,7 @@ import type { FakeWorld } from "#functions/testing/mod.ts";
 /** Stores what the controller would have stored once these control planes have been silent for their grace period. */
 export async function noteOutage(store: EventStore, now: number, silent: readonly string[]): Promise<void> {
   for (const machine of silent)
-    await lastNodeRecord.change(store, machine, () => ({ bootId: `${machine}-boot-1`, readyAt: now, marks: [] }));
+    await lastNodeRecord.change(store, machine, () => ({ bootId: `${machine}-boot-1`, readyAt: now, marks: [], pets: [] }));
   const members = Object.fromEntries(silent.map((machine) => [machine, { is: "silent", hasLasted: true } as const]));
   await apiOutageRecord.change(store, () => ({ since: now, proposals: 1, members }));
 }

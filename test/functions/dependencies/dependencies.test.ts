@@ -50,9 +50,21 @@ test.for([
 ])("judges %s", ([, keys, expected]) => {
   const config = parseConfig(JSON.stringify({ site: "test", ...withA({}), ...keys }), { file: "lightsout.yaml", folder: "/nowhere", env });
   const found = findDependencies(endpointsOf(config), cluster, (host) => [host === "inside.test" ? "192.0.2.200" : host]);
-  const problems = found.map((one) => ({ subject: subjectOf(one), ...describeDependency(one, one.selfSwitched) }));
+  const problems = found.map((one) => ({ subject: subjectOf(one), ...describeDependency(one, one.selfHosted) }));
   expect(problems.map(({ severity, subject }) => `${subject} ${severity}`)).toEqual(expected);
   expect(JSON.stringify([found, problems])).not.toContain("secret-topic");
+});
+
+test.for([
+  ["a name of one machine", ["192.0.2.1"], ["a"]],
+  ["a name of two machines", ["192.0.2.1", "192.0.2.2"], []],
+  ["a name of a machine and a host outside", ["192.0.2.1", "198.51.100.1"], []],
+  ["the virtual IP", ["192.0.2.100"], []],
+  ["a Service", ["192.0.2.200"], []],
+  ["a load balancer outside", ["198.51.100.1"], []],
+])("judges %s as the kubeconfig's server", ([, addresses, exposed]) => {
+  const found = findDependencies([{ role: "api", host: "api.test", port: 6443 }], cluster, () => addresses);
+  expect(found.map(({ selfHosted }) => selfHosted.join())).toEqual(exposed);
 });
 
 test("reads virtual IPs in both of Talos's forms", () => {

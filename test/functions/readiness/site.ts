@@ -19,7 +19,7 @@ const defaultNames = ["cp-1", "cp-2", "cp-3", "w-1", "w-2"];
 /** Power and readiness keep the product's intervals. */
 const defaultPace = { ...paces.quick, lookMs: { ...paces.quick.lookMs, nodes: 15_000, power: minutes, talos: 2 * minutes } };
 
-function configOf(names: readonly string[], ofFirstWorker: object, ofSite: object) {
+function configOf(names: readonly string[], ofFirstWorker: object, ofSite: object, unlisted: readonly string[] = []) {
   const machines = names.map((name, at) => ({
     name,
     role: name.startsWith("cp") ? "control-plane" : "worker",
@@ -30,7 +30,8 @@ function configOf(names: readonly string[], ofFirstWorker: object, ofSite: objec
     bmc: { kind: "redfish", address: `192.0.2.${at + 110}`, user: "u", password: "${env:P}" },
     ...(name === "w-1" && ofFirstWorker),
   }));
-  const text = JSON.stringify({ site: "test", trust: "auto", storage: "none", serving: "approve", machines, ...ofSite });
+  const listed = machines.filter(({ name }) => !unlisted.includes(name));
+  const text = JSON.stringify({ site: "test", trust: "auto", storage: "none", serving: "approve", machines: listed, ...ofSite });
   return parseConfig(text, { file: "lightsout.yaml", folder: "/nowhere", env: { P: "a-password" } });
 }
 
@@ -45,6 +46,17 @@ function intercept(target, methods: readonly string[], before: (method: string) 
   return { ...target, ...Object.fromEntries(methods.map((method) => [method, wrap(method)])) };
 }
 
+/** The Nodes of machines that are not in the inventory have no `machine`. */
+function withoutMachines(cluster, unlisted: readonly string[]) {
+  const edit = (nodes) => nodes.map(({ machine, ...node }) => (unlisted.includes(machine) ? node : { machine, ...node }));
+  const edited = (picture) => picture && { ...picture, nodes: edit(picture.nodes), changed: edit(picture.changed) };
+  return {
+    nodes: async (...given) => edit(await cluster.nodes(...given)),
+    watch: (onChange, ...rest) => cluster.watch((picture) => onChange(edited(picture)), ...rest),
+    seen: () => edited(cluster.seen()),
+  };
+}
+
 /** A whole Lightsout with drilled machines and a chat service, in fake time. Each key of `faults` breaks a dependency. */
 export async function startSite({
   names = defaultNames,
@@ -56,13 +68,20 @@ export async function startSite({
   resolver,
   services,
   hasAddress = () => true,
+  unlisted = [],
+  before = undefined,
 } = {}) {
-  const plain = configOf(names, worker, ofSite);
+  const plain = configOf(names, worker, ofSite, unlisted);
   const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
-  const world = createFakeWorld(clock, { machines: machinesOf(config), site: "test", etcd: names.includes("cp-1") });
+  const world = createFakeWorld(clock, {
+    machines: machinesOf(configOf(names, worker, ofSite)),
+    site: "test",
+    etcd: names.includes("cp-1"),
+  });
   world.api.watchMs = pace.lookMs.nodes;
+  before?.(world);
   const faults: Record<string, unknown> = {};
   const fail = (key: string) => faults[key] && Promise.reject(faults[key]);
   const rejectedLogins: string[] = [];
@@ -86,6 +105,7 @@ export async function startSite({
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
     cluster: {
       ...cluster,
+      ...(unlisted.length > 0 && withoutMachines(cluster, unlisted)),
       checkAccess: async () => faults.access,
       clockOffset: async () => faults.clock ?? 0,
       services: async () => fail("services") ?? services,
@@ -141,7 +161,7 @@ export async function startSite({
     box: world.machine("w-1"),
     pass: (count: number) => clock.sleep(count * minutes),
     status: (): Promise<SiteStatus> => json("status"),
-    reload: (keys: object = worker) => running.reload(configOf(names, keys, ofSite)),
+    reload: (keys: object = worker) => running.reload(configOf(names, keys, ofSite, unlisted)),
     fix() {
       for (const key of Object.keys(faults)) delete faults[key];
     },
