@@ -3,6 +3,7 @@ import { jsonText } from "./deep-json.ts";
 import type { CloudEvent } from "./define-event.ts";
 import { TerminalError } from "./errors.ts";
 import { nearest } from "./nearest.ts";
+import { createReplacer } from "./replacer.ts";
 
 /** The values under `secrets:` in `lightsout.yaml`. */
 export interface Secrets {
@@ -36,9 +37,9 @@ export function createSecrets(values: Readonly<Record<string, string>> = {}): Si
   const spellings = new Map(Object.entries(values).flatMap(([name, value]) => spellingsOf(name, value)));
   // Where two spellings are equal, the first one names the placeholder.
   const placeholderOf = new Map([...spellings].reverse().map(([placeholder, spelling]) => [spelling, placeholder]));
-  const searched = [...placeholderOf.keys()].filter(({ length }) => length >= minSecretLength).sort((a, b) => b.length - a.length);
-  const anySecret = new RegExp([...searched, opening].map((text) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|"), "g");
-  const replace = (text: string, forOpening: string): string => text.replace(anySecret, (found) => placeholderOf.get(found) ?? forOpening);
+  const searched = [...placeholderOf.keys()].filter(({ length }) => length >= minSecretLength);
+  const replaceAll = createReplacer([...searched, opening], minSecretLength);
+  const replace = (text: string, forOpening: string): string => replaceAll(text, (found) => placeholderOf.get(found) ?? forOpening);
 
   /** A message that was shortened can end within a secret. */
   const maskEnd = (text: string): string => {

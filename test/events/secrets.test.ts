@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { allBuckets, allStreams, createSecrets, type EventStore, freezeRequested, planEvent } from "#events";
+import { createReplacer } from "#events/replacer.ts";
 import { defineEvent, defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 
@@ -126,4 +127,24 @@ test("an action whose name contains a secret is not begun, because a rotation wo
   const spec = defineFunction(options, async ({ step }) => void (await step.restart(`restart ${token}`, "worker-01")));
   const { lines } = await testRun(spec, { data, ports: {}, secrets });
   expect(lines.slice(1)).toEqual(['finished failed: The name of step "restart ‹secret:token›" contains a secret. Rename the step']);
+});
+
+test("a secret of 64 KiB is masked, and so are the others beside it", () => {
+  const bundle = Array.from({ length: 1000 }, (_, line) => base64(`line ${line} of the certificate bundle`.padEnd(48, "."))).join("\n");
+  const large = createSecrets({ bundle, token });
+  const text = `${bundle} ${token} ${Buffer.from(bundle).toString("hex")} ${bundle.split("\n")[499]}`;
+  expect(large.mask(text)).toBe("‹secret:bundle› ‹secret:token› ‹secret:bundle:hex› ‹secret:bundle:line-500›");
+  expect(large.unseal(large.seal(text))).toBe(text);
+});
+
+test("the search for secrets finds what a regular expression finds", () => {
+  const letters = (minLength) => fc.string({ unit: fc.constantFrom("a", "b", "‹"), minLength, maxLength: 9 });
+  const cases = fc.tuple(fc.array(letters(6), { minLength: 1 }), fc.array(fc.tuple(letters(0), fc.nat())));
+  fc.assert(
+    fc.property(cases, ([searched, parts]) => {
+      const text = parts.map(([filler, nth]) => filler + searched[nth % searched.length]).join("");
+      const pattern = new RegExp(searched.toSorted((one, other) => other.length - one.length).join("|"), "g");
+      expect(createReplacer(searched, 6)(text, (found) => `[${found}]`)).toBe(text.replace(pattern, "[$&]"));
+    }),
+  );
 });
