@@ -5,12 +5,13 @@ import powerCycle from "../power-cycle.ts";
 import powerOff from "../power-off.ts";
 import powerOn from "../power-on.ts";
 import wake from "../wake.ts";
+import { acceptingOlderPorts } from "./older-ports.ts";
 
 /** Adds the runbooks that steps such as `step.restart` start. Tests of older functions expect that the events which they emit start nothing. */
 function withRunbooks(spec: FunctionSpec, others: readonly FunctionSpec[] = []): readonly FunctionSpec[] {
   if (spec.apiVersion !== 2) return others;
   const isMissing = (runbook: FunctionSpec): boolean => ![spec, ...others].some(({ id, on }) => id === runbook.id || on === runbook.on);
-  return [...others, ...[powerCycle, machineReboot, powerOff, powerOn, wake].filter(isMissing)];
+  return [...others, ...[powerCycle, machineReboot, powerOff, powerOn, wake].filter(isMissing).map(acceptingOlderPorts)];
 }
 
 /**

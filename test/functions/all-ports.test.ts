@@ -8,9 +8,12 @@ import batteryOff from "#functions/battery-off.ts";
 import { defineFunction, portNames } from "#functions/define.ts";
 import { cephBlocklistMs } from "#functions/fleet/fences.ts";
 import { startsRuns } from "#functions/fragments/make-safe.ts";
+import { defineMachineEvent } from "#functions/mod.ts";
 import powerOff from "#functions/power-off.ts";
+import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
+import { read } from "#test/docs/pages.ts";
 import { fastSite, name } from "./recovery/fast-site.ts";
 import { rack, startRig } from "./rig.ts";
 
@@ -77,4 +80,28 @@ test.for([
   const uncordon = async () => (await rig.journal(run)).find(({ is, step }) => is === "done" && step === "uncordon");
   await rig.until("the machine is uncordoned", uncordon);
   expect((await uncordon()).at - blocklistedAt).toBeGreaterThanOrEqual(cephBlocklistMs);
+});
+
+/** The members that `ExtendedPorts` makes optional, and that a site's hand-written port may therefore lack. */
+const newerMembers = new Set(read("functions/compat/public-ports.ts").match(/(?<=[|,] ")\w+/g));
+const older = (port) => Object.fromEntries(Object.entries(port).filter(([member]) => !newerMembers.has(member)));
+
+test.for([
+  ["restart", {}],
+  ["restart", { how: "reboot" }],
+  ["powerOff", {}],
+  ["powerOn", {}],
+  ["wake", {}],
+])("in a site's test, step.%s %j works with ports that lack all newer members", async ([method, options]) => {
+  const time = createFakeTime();
+  const { baselines: _, ...ports } = createFakeWorld(time.clock(), { machines: [name, "other"] }).ports;
+  for (const port of ["cluster", "scheduling", "os", "configs", "storage", "restrictions", "history"]) ports[port] = older(ports[port]);
+  const { of } = ports.talos;
+  ports.talos = { ...ports.talos, of: (...given) => older(of(...given)) };
+  const spec = defineFunction({ id: "own", apiVersion: 2, on: defineMachineEvent("own") }, async ({ step }) => {
+    await step[method]("do it", name, options);
+  });
+  const { lines, status } = await testRun(spec, { data: { machine: name }, ports, time });
+  expect(newerMembers).toContain("bootMarker");
+  expect(status, lines.join("\n")).toBe("ok");
 });
