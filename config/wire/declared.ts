@@ -23,7 +23,7 @@ export function createDeclared(options: {
   const { arms, config, ports, refused, unknown } = options;
   const { configs, inventory, snapshots, talos } = ports;
   const known = (machine: string) => inventory.machine(machine).name;
-  const lacksImage = (machine: string): boolean => !configs.has(machine) && configs.versions?.(machine)?.version !== undefined;
+  const lacksImage = (machine: string): boolean => !configs.has(machine) && configs.versions(machine)?.version !== undefined;
   /** A machine without a schematic is checked with the empty one, with which it would be installed. */
   const isComplete = (machine: string): boolean =>
     configs.has(machine) || (lacksImage(machine) && !configs.undeclared(machine).includes("base"));
@@ -41,10 +41,10 @@ export function createDeclared(options: {
       },
       async problems(machine) {
         const asked = machine === undefined ? inventory.machines() : [inventory.machine(machine)];
-        const duplicates = await configs.duplicates?.(asked, inventory.machines());
+        const duplicates = await configs.duplicates(asked, inventory.machines());
         const rows = asked.map(async ({ name }) => {
           const isChecked = machine !== undefined || isComplete(name);
-          const problems = [...(isChecked ? await configs.problems(name) : []), ...(duplicates?.get(name) ?? [])];
+          const problems = [...(isChecked ? await configs.problems(name) : []), ...(duplicates.get(name) ?? [])];
           return isChecked || problems.length > 0 ? [{ machine: name, problems }] : [];
         });
         return (await Promise.all(rows)).flat();

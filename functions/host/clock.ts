@@ -4,6 +4,7 @@ import {
   encodeToken,
   humanDuration,
   lightsout,
+  onDeviceFailure,
   type Problem,
   problemId,
   type RuntimeContext,
@@ -38,7 +39,7 @@ export function clockController(
     everyMs: 60_000,
     async reconcile({ signal }): Promise<void> {
       // An outage of the API has its own problem. It does not correct the clock, but the certificate no longer explains it.
-      offset = await cluster.clockOffset?.(signal).catch(() => (typeof offset === "number" ? offset : undefined));
+      offset = await cluster.clockOffset?.(signal).catch(onDeviceFailure(typeof offset === "number" ? offset : undefined));
       const problem = clockProblem(offset, host, clock.now());
       readings = problem ? readings + 1 : 0;
       current = problem && (readings >= minReadings || (await wasListed(problem))) ? [problem] : [];

@@ -21,14 +21,13 @@ export async function readVersions(sources: {
   const { picture } = sources.runtime;
   const { configs } = sources.ports;
   const [seen, learned] = await Promise.all([bucketCopy(picture, "seen"), picture.records<Learned>("capacity")]);
-  const declaredFor = configs.versions ?? ((name: string) => (configs.has(name) ? configs.declared(name) : undefined));
   return ({ machine: { name }, node }, status) => {
     const serves = status.node === "ready";
     const sleep = serves ? undefined : learned.get(learnedKey(name))?.value.sleep;
     // A Node that does not report may have booted another system since, and then Talos knows better.
     const booted = () => sleep?.system?.version ?? talosRecord.in(seen, name)?.boot?.version;
     const onNode = talosVersionIn(node?.osImage || sleep?.osImage);
-    const declared = declaredFor(name);
+    const declared = configs.versions(name);
     const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);
     const kubernetes = versionOf(node?.kubeletVersion || sleep?.kubelet, declared?.kubernetes);
     const [one, other] = [differs("Talos", talos), differs("Kubernetes", kubernetes)];

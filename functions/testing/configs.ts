@@ -156,7 +156,7 @@ export function createFakeConfigs(
     declared: (machine) => declaredOf(of(machine)),
     digests: async (names) => new Map(names.map((name) => [name, JSON.stringify([configs.patches.get(name), configs.differs.get(name)])])),
     has: (machine) => declarations.has(machine),
-    versions: () => undefined,
+    versions: (machine) => (configs.has(machine) ? configs.declared(machine) : undefined),
     undeclared: (machine) => (of(machine).disk ? [] : ["disk"]),
     duplicates: async () => new Map(),
     virtualAddresses: async () => [],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DeviceError } from "#events";
+import { DeviceError, UnsupportedError } from "#events";
 import upgrade from "#functions/upgrade.ts";
 import { endOf, inService } from "../clusters.ts";
 import { lastOf, startRig } from "../rig.ts";
@@ -23,7 +23,7 @@ const refused = async () => {
 test.each([
   ["does not have it", async () => undefined],
   ["cannot be read", refused],
-  ["is not offered by the port", undefined],
+  ["is not offered by the port", () => Promise.reject(new UnsupportedError("gpu-02", "logs", "the port lacks it"))],
 ])("exit code 0 is enough if the log %s", async (_, lastUpgrade) => {
   const { rig, box, replace, request } = await start();
   replace({ lastUpgrade });
