@@ -93,10 +93,20 @@ export type Ages<Key> = (keys: Iterable<Key>) => (key: Key) => number;
 
 /** Measures ages on this process's monotonic clock, so it counts only what this process has seen. */
 export function createAges<Key>(clock: Clock): Ages<Key> {
-  let since = new Map<Key, number>();
+  return agesIn<Key>(clock, {});
+}
+
+/** When each key appeared, on the monotonic clock. */
+export interface AgeTimers<Key = string> {
+  since?: ReadonlyMap<Key, number>;
+}
+
+/** Like `createAges`, with times that the caller keeps. */
+export function agesIn<Key>(clock: Clock, timers: AgeTimers<Key>): Ages<Key> {
   return (keys) => {
     const now = clock.mono();
-    since = new Map(Array.from(keys, (key) => [key, since.get(key) ?? now]));
+    const since = new Map(Array.from(keys, (key) => [key, timers.since?.get(key) ?? now]));
+    timers.since = since;
     return (key) => now - (since.get(key) ?? now);
   };
 }

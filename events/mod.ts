@@ -21,8 +21,8 @@ export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
 export { functionsIn, orderedBy } from "./chain.ts";
 export { type Claim, createClaims } from "./claims.ts";
-export type { Ages, Clock } from "./clock.ts";
-export { createAges, scaledClock, systemClock } from "./clock.ts";
+export type { Ages, AgeTimers, Clock } from "./clock.ts";
+export { agesIn, createAges, scaledClock, systemClock } from "./clock.ts";
 export { type Controller, type ControllerContext, type Release, type Round, type RunningController, runController } from "./controller.ts";
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
@@ -245,6 +245,7 @@ export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-tr
 export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { summaryWithJournal } from "./summary-with-journal.ts";
 export { raceAbort, withDeadline, withinOr, withTimeout } from "./time-limits.ts";
+export { defineTimers, handOverTimers, type TimerOwner } from "./timers.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
 export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { isUnlisted, unlistedName } from "./unlisted.ts";

@@ -13,12 +13,16 @@ export const guards = section({
     share: share(0.5)
       .prefault("0.2")
       .describe(
-        "Share of the machines in the fleet, on a switch or on a PDU that may be unresponsive at once. More is a mass failure; a single machine never is.",
+        "Share of the machines in the fleet, on a switch or on a PDU that may fail together. More is a mass failure; a single machine never is.",
       ),
-    most: whole(1, 1000).prefault("10").describe("Maximum number of machines that may be unresponsive at once, regardless of fleet size."),
+    most: whole(1, 1000)
+      .prefault("10")
+      .describe("Maximum number of machines that may be unresponsive, regardless of fleet size and of when they failed."),
     window: duration("24h")
       .prefault("10m")
-      .describe("If several machines stop responding within this window, one is recovered first, and the others after it is back."),
+      .describe(
+        "Machines that stop responding within this time of each other have failed together. If they are no mass failure, one is recovered first, and the others after it is back.",
+      ),
     cooldown: duration("24h").prefault("10m").describe("How long recoveries stay paused after a mass failure."),
   })
     .prefault({})

@@ -1,5 +1,6 @@
 import { rememberCluster, type SeenCluster } from "#adapters/cluster/cluster-seen.ts";
 import { clusterless, noCluster, noScheduling } from "#adapters/cluster/clusterless.ts";
+import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
@@ -11,6 +12,8 @@ import type { Config } from "../schema/schema.ts";
 export interface OpenCluster extends SeenCluster {
   /** Whether a cluster is configured. */
   readonly configured: boolean;
+  /** The address of its API, which tells whether a reload has changed the cluster. */
+  readonly server?: string;
   readonly scheduling: Scheduling;
   /** Reads a collection of the Kubernetes API. Returns `undefined` if the cluster has no such resource. */
   readonly readObjects: ReadObjects;
@@ -35,8 +38,10 @@ export function openCluster(
       close: async () => undefined,
     };
   }
+  const kubeconfig = { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) };
+  const { server } = loadKubeconfig(kubeconfig).cluster;
   const cluster = createKubernetesCluster({
-    kubeconfig: { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) },
+    kubeconfig,
     site: config.site,
     nodeOf: (machine) => inventory.machine(machine).node,
     machineOf: (node) => inventory.byNode(node)?.name,
@@ -47,6 +52,7 @@ export function openCluster(
   return {
     ...rememberCluster(cluster),
     configured: true,
+    server,
     scheduling: cluster.scheduling,
     readObjects: cluster.readObjects,
     close: () => cluster.close(),

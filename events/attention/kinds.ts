@@ -41,6 +41,7 @@ const kinds = {
   node: outage,
   before: outage,
   storm: outage,
+  "late-lease": { covers: "down" },
   down: { followsDecline: true },
   sick: {},
 
@@ -132,7 +133,8 @@ const kinds = {
   "slept-through": {},
 
   // The cluster
-  cluster: {},
+  cluster: { explains: ["cluster-unstable"] },
+  "cluster-unstable": {},
   "no-cluster": { explains: ["cluster", "off"], isHarmless: true },
   "new-nodes": {},
   drift: {},

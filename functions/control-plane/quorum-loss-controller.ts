@@ -2,6 +2,7 @@ import { type Cluster, type NodeView, petsAmong, workloadOf } from "#adapters/cl
 import {
   type Controller,
   createSeenHealthy,
+  defineTimers,
   healthyRecord,
   ignoreDeviceFailure,
   isSameJson,
@@ -39,6 +40,9 @@ const leastSilenceMs = 2 * 60_000;
 /** How long etcd may need to start and find its leader after Talos has begun to answer. */
 const joinMs = 60_000;
 
+/** Since when each machine has been in its state, and when it was last read, on the monotonic clock. */
+const statesOf = defineTimers(() => new Map<string, { readonly is: MemberSeen["is"]; readonly since: number; readonly readAt: number }>());
+
 /**
  * Watches the control planes through Talos and etcd while the Kubernetes API is down, and starts `quorum-lost` for those that stay silent.
  * While the API is up, it stores what that recovery needs to know about their Nodes.
@@ -54,8 +58,6 @@ export function quorumLossController(
   const names = controlPlanesOf(ports);
   if (names.length === 0) return undefined;
   const propose = createProposer(runtime, runs, ports);
-  /** Since when each machine has been in its state, and when it was last read, on the monotonic clock. */
-  const states = new Map<string, { readonly is: MemberSeen["is"]; readonly since: number; readonly readAt: number }>();
   const nodes = new Map<string, NodeView>();
   let readAt = Number.NEGATIVE_INFINITY;
 
@@ -91,14 +93,14 @@ export function quorumLossController(
   };
 
   const endOutage = async (): Promise<void> => {
-    states.clear();
+    statesOf(runtime).clear();
     if (await apiOutageRecord.inPicture(picture)) await apiOutageRecord.change(store, () => null);
   };
 
   const stateOf = async ({ is, machine }: MemberSeen, before: MemberState | undefined): Promise<MemberState> => {
-    const [known, now] = [states.get(machine), clock.mono()];
+    const [known, now] = [statesOf(runtime).get(machine), clock.mono()];
     const since = known?.is === is && now - known.readAt < gapMs ? known.since : now;
-    states.set(machine, { is, since, readAt: now });
+    statesOf(runtime).set(machine, { is, since, readAt: now });
     if (is === "answering") return { is, hasLasted: now - since >= joinMs };
     await inventory.learnPatience?.(machine);
     const hasLasted = now - since >= Math.max(leastSilenceMs, milliseconds(inventory.patience(machine)));

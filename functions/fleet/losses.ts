@@ -2,12 +2,13 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import { builtinTypeOf, type Incident, isAsleep, isRecovery, type Storm } from "#events";
-import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { failureTime, fleet, type Renewal, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { DisplacedPod, Member } from "./fleet.ts";
 
 /** What is known about losses, apart from the members. */
 export interface Losses {
   incidentOf(machine: string): Incident | undefined;
+  renewalOf(machine: string): Renewal | undefined;
   isHeld(machine: Machine): boolean;
   readonly storms: readonly Storm[];
   /** Without them, only `storms` count as mass failures. */
@@ -29,7 +30,10 @@ export function findLost(members: readonly Member[], losses: Losses): Member[] {
     isLost(member) ? !member.node?.ready : !member.run && !member.node?.cordoned && late?.has(member.name) === true;
   // As in the storm guard, a machine that is off has lost its power, not its network.
   const silent = meant.filter((member) => member.power?.state !== "off" && isSilent(member));
-  const outage = { meant: meant.map(({ machine }) => machine), lost: silent.map(({ machine }) => machine) };
+  const timeOf = ({ entry, name }: Member): number | undefined =>
+    failureTime({ renewal: losses.renewalOf(name), incident: losses.incidentOf(name), switchedAt: entry.switched?.at });
+  const failedAt = new Map(silent.map((member) => [member.name, timeOf(member)]));
+  const outage = { meant: meant.map(({ machine }) => machine), lost: silent.map(({ machine }) => machine), failedAt };
   const groups = new Set([...storms.map(({ group }) => group), ...(limits ? stormsIn(outage, limits) : [])]);
   return lost.filter(({ machine }) => ![fleet, ...machine.domains].some((group) => groups.has(group)));
 }

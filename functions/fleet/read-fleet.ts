@@ -32,6 +32,7 @@ import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
+import { lastRenewal } from "./leases.ts";
 import { displacedFrom, findLost, type Losses } from "./losses.ts";
 import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
@@ -77,10 +78,12 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
   return { now, load, displaced: displacedFrom(lost, load, losses), members, pools: poolsOf(members, policy, site), demands, wakes, open };
 }
 
-async function readLosses({ ports, runtime: { picture }, storm }: ScalingSources, { holds, now, settings }: Site): Promise<Losses> {
+async function readLosses({ ports, runtime, storm }: ScalingSources, { holds, now, settings }: Site): Promise<Losses> {
+  const { picture } = runtime;
   const incidents = await picture.records<Incident>("incidents");
   return {
     incidentOf: (machine) => incidents.get(encodeToken(machine))?.value,
+    renewalOf: (machine) => lastRenewal(runtime, machine),
     isHeld: (machine) =>
       holdsCovering(holds, machine).length > 0 || annotationText(settingsOf(machine, settings).nodeHold, now) !== undefined,
     storms: await createStorms(await picture.read()).all(),

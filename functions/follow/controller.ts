@@ -2,6 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { copyIdOf, type FollowedMachines, type FollowedSystem } from "#adapters/machineconfig/port.ts";
 import {
   type Controller,
+  defineTimers,
   encodeToken,
   explain,
   isAtLeast,
@@ -22,6 +23,12 @@ type Following = Pick<Ports, "cluster" | "configs" | "inventory" | "talos">;
 const settleMs = 10 * 60_000;
 const atOnce = 16;
 
+/** Since when each machine has been healthy with its configuration, or could not be saved. On the monotonic clock. */
+const followTimers = defineTimers(() => ({
+  healthySince: new Map<string, Sighting & { readonly at: number }>(),
+  blocked: new Map<string, Obstacle & { readonly since: number }>(),
+}));
+
 /**
  * Saves the versions and the configuration of the machines with `talos.follow`. Every instance keeps its own copies, because any of them
  * may run a rebuild, and the cluster's keys must stay out of the store. Returns `undefined` if no machine follows.
@@ -31,8 +38,8 @@ export function followController(runtime: RuntimeContext, ports: Following): Con
   const { followed } = ports.configs;
   const machines = ports.inventory.machines().flatMap(({ name }) => (followed?.has(name) ? name : []));
   if (!followed || machines.length === 0) return undefined;
-  const healthySince = new Map<string, Sighting & { readonly at: number }>();
-  const blocked = new Map<string, Obstacle & { readonly since: number }>();
+  const { blocked, healthySince } = followTimers(runtime);
+  for (const machine of blocked.keys()) if (!followed.has(machine)) blocked.delete(machine);
   let hasLooked = false;
 
   /** Returns why the configuration of a running machine was not saved. A failed write fails the round. */

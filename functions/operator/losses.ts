@@ -21,7 +21,7 @@ export async function readLosses({ limits, runtime, ports }: FleetSources & { re
   const nodes = seen?.reachable ? seen.nodes : await ports.cluster.nodes(AbortSignal.timeout(clusterMs));
   const sources = await fromPicture(runtime, ports.inventory);
   const runs = createRuns(sources.store);
-  const [outage, cutOff] = await Promise.all([readOutage(nodes, sources), readCutOff(nodes, sources)]);
+  const [outage, cutOff] = await Promise.all([readOutage(nodes, sources), readCutOff(nodes, sources, limits)]);
   const storms = nextStorms(await createStorms(sources.store).all(), stormsIn(cutOff, limits), runtime.clock.now(), limits.cooldownMs);
   const diagnosed = await readDiagnosed({ runtime, ports });
   const lost = outage.lost.map(async ({ name }): Promise<LostMachine> => {

@@ -1,5 +1,5 @@
 import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
-import type { FleetPicture, RuntimeContext } from "#events";
+import { defineTimers, type RuntimeContext } from "#events";
 import { type ReasonKey, reasonOf } from "./rules/reasons.ts";
 
 /** Why a machine would not be recovered automatically. */
@@ -20,16 +20,15 @@ export function readinessFor({ key, reason, state }: Unready, lastedMs = 0): Req
   return { state, code, class: found.class === "wait" && lastedMs >= found.withinMs ? "fault" : found.class, reason };
 }
 
-/** By instance: the wait of each machine, and when it was first seen on the monotonic clock. */
-const waits = new WeakMap<FleetPicture, Map<string, { readonly key: ReasonKey; readonly at: number }>>();
+/** The wait of each machine, and when it was first seen on the monotonic clock. */
+const waits = defineTimers(() => new Map<string, { readonly key: ReasonKey; readonly at: number }>());
 
 /** Returns a function that gives a machine's reason its class. It remembers waits, because one that does not end is a fault. */
 export function createClassifier({
   clock,
   picture,
 }: Pick<RuntimeContext, "clock" | "picture">): (machine: string, unready: Unready | undefined) => Readiness {
-  const known = waits.get(picture) ?? new Map<string, { readonly key: ReasonKey; readonly at: number }>();
-  waits.set(picture, known);
+  const known = waits({ picture });
   return (machine, unready) => {
     if (typeof unready?.key !== "string" || reasonOf(unready.key).class !== "wait") {
       known.delete(machine);

@@ -16,12 +16,14 @@ import {
 import { lastEtcdReading } from "../control-plane/records.ts";
 import { faultOf, selfHostedBy } from "../dependencies/records.ts";
 import type { Role } from "../dependencies/rules/find.ts";
+import { isSilentUnnoticed } from "../fleet/leases.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
 import { isOnTrial, trialRecord } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
 import type { Objection } from "../operator/preflight.ts";
 import { type RecoveryPath, recoveryPathsIn } from "../operator/recovery-path.ts";
 import { hindranceOfDiagnosis, withoutAddress } from "../recovery/rules/preconditions.ts";
+import { whyApiIsUnstable } from "../recovery/unstable-api.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { faultsRecord, isUnusable } from "../supervision/records.ts";
 import { createClassifier, type Unready } from "./classify.ts";
@@ -67,6 +69,8 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const path = await pathOf(machine.name);
     const unready = await ofPath(path);
     if (unready) return unready;
+    if (!facts.incident && !facts.run && isSilentUnnoticed(look.runtime, node))
+      return { state: "blocked", key: "late-lease", reason: "its lease is minutes late, but Kubernetes has not marked its Node Unknown" };
 
     const failure = look.silent.get(machine.name);
     const isUnread = !look.isLive && (machine.bmc ? !power?.bmc && !power?.identityError : machine.mains && !power);
@@ -169,7 +173,9 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   }
   if (ports.cluster.absent)
     return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
-  return nodes ? undefined : { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
+  if (!nodes) return { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
+  const unstable = whyApiIsUnstable(runtime);
+  return unstable === undefined ? undefined : { state: "blocked", key: "cluster-unstable", reason: unstable };
 }
 
 const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>

@@ -28,22 +28,10 @@ import { createGapWatch } from "./gaps.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
 import { confirmMs, createLastHealthy } from "./last-healthy.ts";
-import { type LastSeen, openIncident } from "./open-incident.ts";
+import { openIncident } from "./open-incident.ts";
 import { createReadyEvents } from "./ready-events.ts";
-
-/** What this process remembers about one machine's Node. Times are on its own monotonic clock. */
-interface Watched extends LastSeen {
-  ready: NodeView["ready"];
-  /**
-   * The open incident that this process has found, and whether it has seen the machine healthy since then. `incident` also says whether a
-   * person has ended the recovery. Times are not compared, because the clocks of workers differ.
-   */
-  loss?: { readonly incident: string; readonly returned: boolean };
-  /** There is no loss to report until the machine is seen healthy again. */
-  settled: boolean;
-  /** When to check the machine again while it is gone. */
-  checkAt: number;
-}
+import { noteApiLost, noteGraceBegan } from "./unstable-api.ts";
+import { lossTimers, noLossTimers, type Watched } from "./watched.ts";
 
 /** How many gone machines are checked at the same time. */
 const atOnce = 16;
@@ -63,7 +51,7 @@ export interface LossWatcher extends Controller {
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
  * its lease is not renewed), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never seen healthy. After a time in
  * which this process could not see the cluster (it starts, the API did not answer, it was stopped, a clock jumped), nothing is concluded
- * about nodes for the grace period.
+ * about nodes for the grace period. A reload is no such time.
  *
  * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
  * watched for 15 minutes, the recovery asks a person first.
@@ -88,13 +76,13 @@ export function recoveryController(options: {
   const noteBoots = createBootWatcher(runtime, options.runs);
   const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
   const trials = createTrials(runtime.store);
-  const watched = new Map<string, Watched>();
+  /** Replaced by the timers from before a reload when the first picture arrives. */
+  let timers = noLossTimers();
   const stop = new AbortController();
   const readyEvents = createReadyEvents(options, source, stop.signal);
-  const lastHealthy = createLastHealthy(runtime, (machine) => watched.get(machine)?.healthyAt ?? 0, stop.signal);
+  const lastHealthy = createLastHealthy(runtime, (machine) => timers.watched.get(machine)?.healthyAt ?? 0, stop.signal);
   let picture: Picture = { reachable: false, nodes: [], changed: [] };
-  /** Since when the cluster has been visible without a break; `undefined` while the API does not answer. */
-  let seeingSince: number | undefined;
+  let hasSeenNodes = false;
   let baselined = false;
 
   let context: ControllerContext | undefined;
@@ -110,17 +98,22 @@ export function recoveryController(options: {
   const onPicture = (next: Picture) => {
     if (gaps.find()) endRest();
     else gaps.reset();
+    timers = lossTimers(runtime);
+    if (!next.reachable) noteApiLost(runtime);
+    if (!next.reachable || (!hasSeenNodes && gaps.isGapSince(timers.lookedAt))) timers.seeingSince = undefined;
+    timers.lookedAt = clock.mono();
     if (next.reachable !== picture.reachable) reachability(next);
     picture = next;
     track("holds", keepHolds(next));
     if (!next.reachable) return;
+    if (!hasSeenNodes) forgetRemoved(next);
     for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
+    hasSeenNodes = true;
     if (readyEvents.hasReturns()) track("returns", readyEvents.reportReturns());
     if (lastHealthy.hasUnsaved()) endRest();
   };
 
   const reachability = (next: Picture) => {
-    seeingSince = undefined;
     const detail = next.reachable
       ? "the Kubernetes API is reachable"
       : "the Kubernetes API is not responding, so failure detection is paused";
@@ -129,20 +122,34 @@ export function recoveryController(options: {
       "reachability",
       bus.publish(clusterSeen, { reachable: next.reachable, detail }, { id: stableId("seen", runtime.worker(), clock.now()), source }),
     );
-    if (next.reachable) beginGrace();
+    if (timers.seeingSince !== undefined) showGrace(timers.seeingSince);
+    else if (next.reachable) beginGrace();
   };
 
   /** Any machine may have been alive until now. */
   const beginGrace = () => {
+    timers.seeingSince = clock.mono();
+    for (const one of timers.watched.values()) one.renewedAt = timers.seeingSince;
+    showGrace(timers.seeingSince);
+  };
+
+  /** After a reload, the grace period continues with the length that is configured now. */
+  const showGrace = (beganAt: number) => {
     endRest();
-    seeingSince = clock.mono();
-    for (const one of watched.values()) one.renewedAt = seeingSince;
-    track("grace", noteGrace(runtime.store, { since: clock.now(), until: clock.now() + graceMs }));
+    noteGraceBegan(runtime, beganAt, graceMs);
+    const since = Math.round(clock.now() - (clock.mono() - beganAt));
+    if (since + graceMs > clock.now()) track("grace", noteGrace(runtime.store, { since, until: since + graceMs }));
+  };
+
+  /** A reload may have removed machines, or given them other Nodes. */
+  const forgetRemoved = ({ nodes }: Picture) => {
+    const names = new Map(nodes.map(({ machine, name }) => [machine, name]));
+    for (const [machine, { node }] of timers.watched) if (names.get(machine) !== node.name) timers.watched.delete(machine);
   };
 
   const see = (machine: string, node: NodeView) => {
-    track("boots", noteBoots(machine, node, clock.mono() - (seeingSince ?? clock.mono())));
-    const before = watched.get(machine);
+    track("boots", noteBoots(machine, node, clock.mono() - (timers.seeingSince ?? clock.mono())));
+    const before = timers.watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
     const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
     const hasReported = node.ready !== "unknown" && (node.ready !== one.ready || node.bootID !== one.node.bootID);
@@ -162,11 +169,13 @@ export function recoveryController(options: {
       lastHealthy.saw(machine);
     }
     one.node = node;
-    if (!before) watched.set(machine, one);
-    if (node.ready === one.ready) return;
+    if (!before) timers.watched.set(machine, one);
+    const isSame = node.ready === one.ready;
+    // The instance before a reload may have stopped before it published the last change.
+    if (isSame && (hasSeenNodes || !before)) return;
     one.ready = node.ready;
     endRest();
-    track("readiness", readyEvents.changed(machine, node, before === undefined));
+    track("readiness", readyEvents.changed(machine, node, before === undefined || isSame));
   };
 
   const isProvenOff = (machine: string): boolean => options.evidence?.suspects.get(machine)?.verdict() === "off";
@@ -181,27 +190,27 @@ export function recoveryController(options: {
   const untilDueMs = (): number => {
     if (readyEvents.hasReturns() || lastHealthy.hasUnsaved()) return tickMs;
     let next = baselined ? Number.POSITIVE_INFINITY : 0;
-    for (const one of watched.values()) next = Math.min(next, dueAt(one));
-    const graceEnd = (seeingSince ?? Number.POSITIVE_INFINITY) + graceMs;
+    for (const one of timers.watched.values()) next = Math.min(next, dueAt(one));
+    const graceEnd = (timers.seeingSince ?? Number.POSITIVE_INFINITY) + graceMs;
     return Math.max(tickMs, Math.min(Math.max(next, graceEnd) - clock.mono(), gaps.restMs, confirmMs));
   };
 
   const findLosses = async ({ each }: Round) => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
     await lastHealthy.remember();
-    if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
+    if (timers.seeingSince === undefined || clock.mono() - timers.seeingSince < graceMs) return;
     const losses: Loss[] = [];
     const check = async (one: Watched) => {
       const incident = await lossOf(one.machine, one);
       if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
     };
-    const due = watched.values().filter((one) => dueAt(one) <= clock.mono());
+    const due = timers.watched.values().filter((one) => dueAt(one) <= clock.mono());
     await each([...due], atOnce, check);
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
       const reported = await reportLosses(runtime, options.runs, losses);
       for (const { incident } of losses) {
-        const one = watched.get(incident.machine);
+        const one = timers.watched.get(incident.machine);
         if (one && reported.has(incident.machine)) Object.assign(one, { settled: true, loss: { incident: incident.id, returned: false } });
       }
     }
@@ -315,11 +324,12 @@ export function recoveryController(options: {
     async reconcile(round: Round): Promise<number> {
       isResting = false;
       const gap = gaps.find();
-      if (gap && seeingSince !== undefined) {
+      if (gap && timers.seeingSince !== undefined) {
         beginGrace();
         log.note("warn", `${gap === "stopped" ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
       }
       gaps.reset();
+      timers.lookedAt = clock.mono();
       try {
         await findLosses(round);
       } finally {

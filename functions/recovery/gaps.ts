@@ -9,6 +9,8 @@ const longGapMs = 60_000;
 export interface GapWatch {
   /** The longest pause between two calls of `reset` that does not look like a gap. */
   readonly restMs: number;
+  /** Whether a pause since this time on the monotonic clock is a gap. */
+  isGapSince(mono: number): boolean;
   /** What has happened since the last `reset`. */
   find(): "stopped" | "clock-changed" | undefined;
   reset(): void;
@@ -20,6 +22,7 @@ export function createGapWatch(clock: Clock, graceMs: number, tickMs: number): G
   let wall = clock.now();
   return {
     restMs: gapMs >= longGapMs ? gapMs - lateMs : gapMs / 4,
+    isGapSince: (since) => clock.mono() - since > gapMs,
     find(): ReturnType<GapWatch["find"]> {
       const passedMs = clock.mono() - mono;
       if (passedMs > gapMs) return "stopped";

@@ -1,12 +1,22 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
-import { type Controller, type ControllerContext, ignoreDeviceFailure, type Round, type RuntimeContext, resyncMs } from "#events";
+import {
+  type Controller,
+  type ControllerContext,
+  defineTimers,
+  ignoreDeviceFailure,
+  type Round,
+  type RuntimeContext,
+  resyncMs,
+} from "#events";
 import type { Ports } from "../define.ts";
+import { type Lease, leaseTimers } from "../fleet/leases.ts";
 import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { Evidence } from "./evidence.ts";
-import { fromPicture, readOutage } from "./outage.ts";
+import { fromPicture, readOutage, withFailureTimes } from "./outage.ts";
 import { lateMs, renewalMs, withLateAsUnknown } from "./rules/evidence.ts";
-import { createSuspect, type ProbedSuspect } from "./suspect.ts";
-import { type Lease, suspicionOf } from "./suspicion.ts";
+import { createSuspect, type Findings, type ProbedSuspect } from "./suspect.ts";
+import { suspicionOf } from "./suspicion.ts";
+import { findUnnoticedSilence } from "./unnoticed-silence.ts";
 
 interface Probing {
   readonly lease: Lease;
@@ -25,9 +35,12 @@ const witnessMs = ({ node }: Lease): number => Math.max(5000, lateMs(node) - 10_
 /** A kubelet reports its new boot id at most this long after its first lease. */
 const reportMs = 60_000;
 
+/** What the probes have found about each suspect. It is kept with the renewal after which the machine fell silent. */
+const probeTimers = defineTimers(() => new Map<string, { readonly renewedAt: number; readonly findings: Findings }>());
+
 /**
- * Probes machines whose lease is late, before Kubernetes calls their Nodes Unknown. It only collects evidence: it opens no incident and
- * notifies nobody. If it fails, machines get their patience.
+ * Probes machines whose lease is late, before Kubernetes calls their Nodes Unknown, and reports those whose Nodes stay Ready. It opens no
+ * incident. If it fails, machines get their patience.
  */
 export function lateLeasesController(options: {
   cluster: Pick<Cluster, "watch">;
@@ -42,23 +55,41 @@ export function lateLeasesController(options: {
 }): Controller {
   const { evidence, limits, ports, runtime, tickMs = 1000 } = options;
   const { clock } = runtime;
-  const leases = new Map<string, Lease>();
+  const timers = () => leaseTimers(runtime);
   /** The leases that are not late, by how often they are renewed. Each set is in the order of renewals, so a round reads only its oldest. */
   const timely = new Map<number, Set<Lease>>();
   const probing = new Map<string, Probing>();
   /** Silences that have ended with an unmoved signal. One that a new boot id follows was a kexec. */
   const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
   let nodes: readonly NodeView[] = [];
-  let newestAt = 0;
+  let isResumed = false;
   /** When the present pause ends, or 0 during a round. A lease of a shorter duration may become late before that. */
   let pausesUntil = 0;
 
   const drop = (machine: string): void => {
     probing.delete(machine);
+    probeTimers(runtime).delete(machine);
     evidence.suspects.delete(machine);
   };
 
+  const enqueue = (lease: Lease): void => {
+    const everyMs = renewalMs(lease.node);
+    if (lease.node.leaseRenewed !== undefined) timely.set(everyMs, (timely.get(everyMs) ?? new Set()).add(lease));
+  };
+
+  /** Keeps the leases from before a reload that have not changed since. Nobody has seen when the others were renewed. */
+  const resume = (): void => {
+    const { leases } = timers();
+    const current = new Map(nodes.map(({ leaseRenewed, machine }) => [machine, leaseRenewed]));
+    for (const lease of [...leases.values()].toSorted((a, b) => a.renewedAt - b.renewedAt)) {
+      if (current.has(lease.machine) && current.get(lease.machine) === lease.node.leaseRenewed) enqueue(lease);
+      else leases.delete(lease.machine);
+    }
+    isResumed = true;
+  };
+
   const see = (machine: string, node: NodeView): void => {
+    const { leases } = timers();
     const before = leases.get(machine);
     if (before && before.node.leaseRenewed === node.leaseRenewed) {
       if (node.ready !== "unknown" && node.bootID === before.node.bootID) before.node = node;
@@ -70,24 +101,24 @@ export function lateLeasesController(options: {
     evidence.late.delete(machine);
     const lease: Lease = { machine, node, renewedAt: clock.mono(), wasSeenRenewed: before !== undefined };
     leases.set(machine, lease);
-    const everyMs = renewalMs(node);
-    if (node.leaseRenewed !== undefined) timely.set(everyMs, (timely.get(everyMs) ?? new Set()).add(lease));
+    enqueue(lease);
     if (!before) return;
     for (const queue of timely.values()) queue.delete(before);
-    newestAt = lease.renewedAt;
+    timers().newestAt = lease.renewedAt;
   };
 
   /** Until a lease is late; infinite if that needs the renewal of another lease first. */
   const leftMs = (lease: Lease | undefined): number =>
-    lease && newestAt - lease.renewedAt >= witnessMs(lease) ? lease.renewedAt + lateMs(lease.node) - clock.mono() : never;
+    lease && timers().newestAt - lease.renewedAt >= witnessMs(lease) ? lease.renewedAt + lateMs(lease.node) - clock.mono() : never;
   const untilLateMs = (): number => Math.min(...timely.values().map(([oldest]) => leftMs(oldest)));
 
   const onPicture = (picture: Picture, wake: () => void): void => {
     nodes = picture.nodes;
     if (!picture.reachable) {
-      for (const known of [leases, timely, probing, evidence.late, evidence.suspects]) known.clear();
+      for (const known of [timers().leases, probeTimers(runtime), timely, probing, evidence.late, evidence.suspects]) known.clear();
       return;
     }
+    if (!isResumed) resume();
     for (const node of picture.changed) if (node.machine !== undefined && ports.inventory.has(node.machine)) see(node.machine, node);
     if (pausesUntil === 0 || clock.mono() + untilLateMs() >= pausesUntil - tickMs) return;
     pausesUntil = 0;
@@ -101,7 +132,8 @@ export function lateLeasesController(options: {
         if (leftMs(lease) > 0) break;
         queue.delete(lease);
         evidence.late.add(lease.machine);
-        late.push(lease);
+        lease.isLate = true;
+        if (clock.mono() - lease.renewedAt <= later.untilMs) late.push(lease);
       }
     }
     return late;
@@ -110,7 +142,8 @@ export function lateLeasesController(options: {
   /** Unlike a storm, this counts machines that are off too: their pods would all crowd onto the rest. */
   const findCrowded = async (): Promise<(machine: string) => boolean> => {
     if (evidence.late.size < 2) return () => false;
-    const outage = await readOutage(withLateAsUnknown(nodes, evidence.late), await fromPicture(runtime, ports.inventory));
+    const [expected, sources] = [withLateAsUnknown(nodes, evidence.late), await fromPicture(runtime, ports.inventory)];
+    const outage = await withFailureTimes(await readOutage(expected, sources), expected, sources, limits);
     const groups = new Set(stormsIn(outage, limits));
     return (machine) => [fleet, ...ports.inventory.machine(machine).domains].some((group) => groups.has(group));
   };
@@ -121,8 +154,10 @@ export function lateLeasesController(options: {
     await each(late, 8, async (lease) => {
       if (probing.size >= maxSuspects || isCrowded(lease.machine)) return;
       const suspicion = await suspicionOf(lease, nodes, options).catch(ignoreDeviceFailure);
-      if (!suspicion || leases.get(lease.machine) !== lease) return;
-      const created = createSuspect(suspicion, ports, clock);
+      if (!suspicion || timers().leases.get(lease.machine) !== lease) return;
+      const earlier = probeTimers(runtime).get(lease.machine);
+      const created = createSuspect(suspicion, ports, clock, earlier?.renewedAt === lease.renewedAt ? earlier.findings : undefined);
+      probeTimers(runtime).set(lease.machine, { renewedAt: lease.renewedAt, findings: created.findings });
       probing.set(lease.machine, { lease, suspect: created, dueAt: 0 });
       evidence.suspects.set(lease.machine, created);
     });
@@ -147,7 +182,7 @@ export function lateLeasesController(options: {
 
   const noteKexecs = async (): Promise<void> => {
     for (const [machine, { at, bootId, ms }] of ended) {
-      const isNewBoot = (leases.get(machine)?.node.bootID ?? bootId) !== bootId;
+      const isNewBoot = (timers().leases.get(machine)?.node.bootID ?? bootId) !== bootId;
       if (isNewBoot)
         await evidence.change(machine, ({ calibration, ...rest }) =>
           calibration && ms > calibration.kexecMs ? { ...rest, calibration: { ...calibration, kexecMs: Math.round(ms) } } : undefined,
@@ -162,6 +197,7 @@ export function lateLeasesController(options: {
     runsOn: "all",
     everyMs: tickMs,
     watch: ({ wake }) => options.cluster.watch((picture) => onPicture(picture, wake)),
+    problems: async () => (isResumed ? findUnnoticedSilence(runtime, nodes, ports.inventory) : undefined),
     async reconcile(round: Round): Promise<number> {
       pausesUntil = 0;
       const late = takeLate();

@@ -1,14 +1,33 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { createPause, filterAsync, holdsCovering, isAsleep, type LedgerEntry, offSince, type RuntimeContext, recordsIn } from "#events";
+import {
+  createPause,
+  createRuns,
+  filterAsync,
+  holdsCovering,
+  isAsleep,
+  type LedgerEntry,
+  milliseconds,
+  offSince,
+  type RuntimeContext,
+  recordsIn,
+  type Switched,
+  switchesOn,
+} from "#events";
+import { lastRenewal } from "../fleet/leases.ts";
 import { leftAlone } from "../fleet/restrictions.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { disrupts, recovers } from "../rules/acts.ts";
 import { annotationText } from "../rules/holds.ts";
-import { fleet, maxLost, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { failureTime, fleet, isBeyondMost, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { wakesOnly } from "../rules/ways.ts";
+import { lateMs } from "./rules/evidence.ts";
 
 /** What an outage is read from. */
-export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "incidents" | "ledger" | "settings" | "specs" | "store"> & {
+export type OutageSources = Pick<
+  RuntimeContext,
+  "claims" | "clock" | "incidents" | "ledger" | "picture" | "settings" | "specs" | "store"
+> & {
   readonly inventory: Inventory;
 };
 
@@ -18,7 +37,7 @@ export async function fromPicture(
   inventory: Inventory,
 ): Promise<OutageSources> {
   const store = await picture.read();
-  return { ...recordsIn(store, clock, 0), clock, specs, store, inventory };
+  return { ...recordsIn(store, clock, 0), clock, picture, specs, store, inventory };
 }
 
 /** Whether one request for a whole bucket is cheaper than a request for each of this many machines. */
@@ -40,8 +59,15 @@ function withMachines(nodes: readonly NodeView[], inventory: Inventory): (readon
   return known;
 }
 
+/** A machine that should be on. */
+interface Meant {
+  readonly machine: Machine;
+  readonly node: NodeView;
+  readonly entry: LedgerEntry | undefined;
+}
+
 /** The machines of these Nodes that should be on. Reads only their records, unless they are many. */
-async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Machine[]> {
+async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Meant[]> {
   const { clock, inventory, ledger, settings } = sources;
   const pause = createPause();
   const known = withMachines(nodes, inventory);
@@ -53,7 +79,7 @@ async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, co
       : [Promise.all(machines.map(({ name }) => ledger.of(name))), settings.holds(now, machines)],
   );
   const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
-  const meant: Machine[] = [];
+  const meant: Meant[] = [];
   for (const [index, [machine, node]] of known.entries()) {
     // Acts must not wait until thousands of machines are judged.
     if (index % 500 === 499) await pause();
@@ -63,21 +89,24 @@ async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, co
       entry = rest;
     }
     const [hold] = holdsCovering(holds, machine);
-    if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined) meant.push(machine);
+    if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined)
+      meant.push({ machine, node, entry: entryOf.get(machine.name) });
   }
   return meant;
 }
 
 /**
- * Judges the whole cluster: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down. It reads the
- * records of every machine, so give it the sources of `fromPicture`.
+ * Judges the whole cluster: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down or is starting it.
+ * It reads the records of every machine, so give it the sources of `fromPicture`.
  */
 export async function readOutage(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Outage> {
   const meant = await meantAmong(nodes, sources, counts);
-  const unknown = new Set(nodes.filter(isUnknown).map(({ machine }) => machine));
-  const gone = meant.filter(({ name }) => unknown.has(name));
-  return { meant, lost: inOrderOf(sources.inventory, await filterAsync(gone, async ({ name }) => !(await isTakenAway(name, sources)))) };
+  const gone = meant.filter(({ node }) => isUnknown(node));
+  const lost = await filterAsync(gone, async (one) => !(await isDownOnRequest(one, sources)));
+  return { meant: machinesOf(meant), lost: inOrderOf(sources.inventory, machinesOf(lost)) };
 }
+
+const machinesOf = (meant: readonly Meant[]): Machine[] => meant.map(({ machine }) => machine);
 
 function inOrderOf(inventory: Inventory, machines: readonly Machine[]): readonly Machine[] {
   if (machines.length < 2) return machines;
@@ -87,6 +116,28 @@ function inOrderOf(inventory: Inventory, machines: readonly Machine[]): readonly
 
 /** For this long, a machine whose recovery failed counts as a sign of a broken network. */
 const failedMs = 3_600_000;
+
+const hasJustFailed = ({ quarantine }: LedgerEntry, now: number): boolean => now - Date.parse(quarantine?.since ?? "") < failedMs;
+
+/** Adds when each lost machine failed. Nothing is read if so many are lost that their times do not matter. */
+export async function withFailureTimes(
+  outage: Outage,
+  nodes: readonly NodeView[],
+  sources: OutageSources,
+  limits: StormLimits,
+): Promise<Outage> {
+  if (isBeyondMost(outage.lost.length, limits)) return outage;
+  const { clock, incidents, ledger } = sources;
+  const unknownSince = new Map(nodes.filter(isUnknown).map(({ machine, readySince }) => [machine, readySince]));
+  const times = outage.lost.map(async ({ name }): Promise<[string, number | undefined]> => {
+    const [entry, incident] = await Promise.all([ledger.of(name), incidents.of(name)]);
+    // A failed recovery counts together with any other failure.
+    if (hasJustFailed(entry, clock.now())) return [name, undefined];
+    const renewal = lastRenewal(sources, name);
+    return [name, failureTime({ renewal, incident, unknownSince: unknownSince.get(name), switchedAt: entry.switched?.at })];
+  });
+  return { ...outage, failedAt: new Map(await Promise.all(times)) };
+}
 
 /**
  * The part of the outage that a broken network may have caused, which is what makes a storm.
@@ -98,15 +149,15 @@ const failedMs = 3_600_000;
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
  */
-export async function readCutOff(nodes: readonly NodeView[], sources: OutageSources): Promise<Outage> {
+export async function readCutOff(nodes: readonly NodeView[], sources: OutageSources, limits: StormLimits): Promise<Outage> {
   const { clock, incidents } = sources;
-  const outage = await readOutage(nodes, sources, async ({ machine, quarantine }) => {
-    const since = Date.parse(quarantine?.since ?? "");
-    if (clock.now() - since < failedMs) return true;
-    const incident = await incidents.of(machine);
-    return incident?.state === "open" && incident.openedAt > since;
+  const outage = await readOutage(nodes, sources, async (entry) => {
+    if (hasJustFailed(entry, clock.now())) return true;
+    const incident = await incidents.of(entry.machine);
+    return incident?.state === "open" && incident.openedAt > Date.parse(entry.quarantine?.since ?? "");
   });
-  return { ...outage, lost: await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, sources))) };
+  const lost = await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, sources)));
+  return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 
 async function hasLostPower(machine: Machine, { store }: OutageSources): Promise<boolean> {
@@ -119,7 +170,7 @@ async function hasLostPower(machine: Machine, { store }: OutageSources): Promise
  * Nodes are Unknown, and then only as many others as prove that a group is large enough for its losses. If the fleet is in a storm, other
  * groups may be missing.
  *
- * @param more with 1, returns the groups that one more lost machine would bring into a storm
+ * @param more with 1, returns the groups that one more lost machine would bring into a storm now
  */
 export async function readStorms(
   nodes: readonly NodeView[],
@@ -129,16 +180,17 @@ export async function readStorms(
 ): Promise<readonly string[]> {
   const unknown = nodes.filter(isUnknown);
   if (unknown.length + more < 2) return [];
-  const { inventory } = sources;
-  const { lost, meant: first } = await readCutOff(unknown, sources);
-  if (lost.length + more > maxLost(fleet, nodes.length, limits)) return [fleet];
-  const meant = [...first];
+  const { clock, inventory } = sources;
+  const outage = await readCutOff(unknown, sources, limits);
+  if (isBeyondMost(outage.lost.length + more, limits)) return [fleet];
+  const oneMoreAt = more === 1 ? clock.now() : undefined;
+  const meant = [...outage.meant];
   const others = nodes.filter((node) => !isUnknown(node));
   const unread = new Map(withMachines(others, inventory));
   for (let each = 8; ; each *= 2) {
     // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
-    const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits, more);
-    const possible = stormsIn({ lost, meant }, limits, more).filter((group) => !certain.includes(group));
+    const certain = stormsIn({ ...outage, meant: [...meant, ...unread.keys()] }, limits, oneMoreAt);
+    const possible = stormsIn({ ...outage, meant }, limits, oneMoreAt).filter((group) => !certain.includes(group));
     if (certain.includes(fleet) || possible.length === 0) return certain;
     const wanted = new Map(possible.map((group) => [group, each]));
     const next: NodeView[] = [];
@@ -149,13 +201,28 @@ export async function readStorms(
       unread.delete(machine);
       next.push(node);
     }
-    meant.push(...(await meantAmong(next, sources)));
+    meant.push(...machinesOf(await meantAmong(next, sources)));
   }
 }
 
-/** Whether the machine is claimed by a run, other than a recovery, that may have switched it off. */
-async function isTakenAway(machine: string, { claims, specs }: OutageSources): Promise<boolean> {
-  const holder = await claims.holder(machine);
-  const spec = specs.find(({ id }) => id === holder?.function);
-  return spec !== undefined && !recovers({ function: spec }) && spec.acts.some((verb) => disrupts({ function: spec, verb }));
+/** Whether a run, other than a recovery, explains the machine's silence: it may have switched the machine off, or is starting it. */
+async function isDownOnRequest({ entry, machine: { name }, node }: Meant, sources: OutageSources): Promise<boolean> {
+  const { claims, clock, specs, store } = sources;
+  const otherThanRecovery = (id: string | undefined) => specs.find((spec) => spec.id === id && !recovers({ function: spec }));
+  const isBooting = (switched: Switched | undefined): boolean => {
+    if (!switched || switched.to === "off") return false;
+    const [startedAt, now, renewal] = [Date.parse(switched.at), clock.now(), lastRenewal(sources, name)];
+    const hasFailedSince = renewal?.wasSeen === true && renewal.at > startedAt && now - renewal.at > lateMs(node);
+    return !hasFailedSince && Math.abs(now - startedAt) < milliseconds(bootTimeout(name, sources));
+  };
+  if (otherThanRecovery(entry?.switched?.function) && isBooting(entry?.switched)) return true;
+
+  const holder = await claims.holder(name);
+  const spec = otherThanRecovery(holder?.function);
+  if (!holder || !spec) return false;
+  if (spec.acts.some((verb) => disrupts({ function: spec, verb }))) return true;
+  if (!spec.acts.some(switchesOn)) return false;
+  // The ledger learns of a power-on only when its run ends.
+  const { switched } = (await createRuns(store).get(holder.run, name)) ?? {};
+  return switched ? isBooting(switched) : entry?.before?.want === "off";
 }

@@ -1,16 +1,16 @@
 import { bucketCopy, lightsout, listed, type Problem, type RuntimeContext, type Storm } from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
-import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
+import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../rules/storms.ts";
 
 /** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */
 export async function stormProblem(
   { calm, group }: Storm,
   outage: Outage,
-  { cooldownMs }: StormLimits,
+  limits: StormLimits,
   { picture }: Pick<RuntimeContext, "picture">,
 ): Promise<Problem> {
   const within = ({ domains }: Outage["lost"][number]): boolean => group === fleet || domains.includes(group);
-  const lost = outage.lost.filter(within);
+  const lost = lostTogetherIn(group, outage, limits);
   const machines = lost.map(({ name }) => name);
   const shared = inCommon({ lost, meant: outage.meant }).map(
     (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
@@ -27,7 +27,7 @@ export async function stormProblem(
     commands: [lightsout("recover"), ...forFirst],
   } as const;
   if (calm !== undefined) {
-    const until = new Date(Date.parse(calm) + cooldownMs).toISOString();
+    const until = new Date(Date.parse(calm) + limits.cooldownMs).toISOString();
     return {
       ...storm,
       severity: "normal",

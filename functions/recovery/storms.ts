@@ -27,7 +27,9 @@ export function stormsController(options: {
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {
-    const outage = areSeveralUnknown(nodes) ? await readCutOff(nodes, await fromPicture(runtime, inventory)) : { meant: [], lost: [] };
+    const outage = areSeveralUnknown(nodes)
+      ? await readCutOff(nodes, await fromPicture(runtime, inventory), limits)
+      : { meant: [], lost: [] };
     const seen = stormsIn(outage, limits);
     if (seen.length === 0 && !mayHoldStorms) return;
     const before = await storms.all();

@@ -16,8 +16,21 @@ export interface Suspicion {
   readonly cutAt: number | undefined;
 }
 
+/** What the probes have found so far. It is plain data, so that it can outlast a reload. */
+export interface Findings {
+  signalIs: "unmoved" | "moved" | "unknown";
+  hasRestarted: boolean;
+  readAt: number;
+  offSince?: number | undefined;
+  hasUpdate?: boolean | undefined;
+  isSilent: boolean;
+  aliveAt: number;
+  longestSilenceMs: number;
+}
+
 /** A suspect, as its controller sees it. */
 export interface ProbedSuspect extends Suspect {
+  readonly findings: Findings;
   /** Reads its BMC and looks for signs of life. */
   probe(signal: AbortSignal): Promise<void>;
   /** Its longest silence, if its signal has certainly not moved. */
@@ -25,49 +38,55 @@ export interface ProbedSuspect extends Suspect {
 }
 
 /** Collects the evidence about one silence. A doubt is never withdrawn: the machine then gets its patience. */
-export function createSuspect({ boot, cutAt, machine, mayBeOff, renewedAt }: Suspicion, ports: ProbePorts, clock: Clock): ProbedSuspect {
+export function createSuspect(
+  { boot, cutAt, machine, mayBeOff, renewedAt }: Suspicion,
+  ports: ProbePorts,
+  clock: Clock,
+  earlier?: Findings,
+): ProbedSuspect {
   const { cutRestarting, offFor } = ports.inventory.machine(machine);
   const bmc = ports.power.of(machine, "bmc-only");
-  let signalIs: "unmoved" | "moved" | "unknown" = boot ? "unmoved" : "unknown";
-  let hasRestarted = false;
-  let readAt = renewedAt;
-  let offSince: number | undefined;
-  let hasUpdate: boolean | undefined;
-  let isSilent = false;
-  let aliveAt = renewedAt;
-  let longestSilenceMs = 0;
+  const found: Findings = earlier ?? {
+    signalIs: boot ? "unmoved" : "unknown",
+    hasRestarted: false,
+    readAt: renewedAt,
+    isSilent: false,
+    aliveAt: renewedAt,
+    longestSilenceMs: 0,
+  };
 
   const readBmc = async (withUpdates: boolean, signal: AbortSignal): Promise<void> => {
     const startedAt = clock.mono();
     const read = await answerOrReason(async () => {
       if (withUpdates) {
         const { firmwareUpdate, stagedUpdate, updatesUnknown } = await bmc.activity(signal);
-        hasUpdate ||= firmwareUpdate || stagedUpdate !== undefined;
-        if (updatesUnknown) signalIs = "unknown";
+        found.hasUpdate ||= firmwareUpdate || stagedUpdate !== undefined;
+        if (updatesUnknown) found.signalIs = "unknown";
       }
       const { state } = await bmc.state(signal);
-      if (!boot || state !== "on" || signalIs === "unknown") return { state, moved: undefined };
+      if (!boot || state !== "on" || found.signalIs === "unknown") return { state, moved: undefined };
       const now = await bmc.bootSignals?.({ withLog: boot.kind === "log" }, signal);
       return { state, moved: now && hasMoved(boot.kind, boot.baseline, now) };
     });
     const { moved, state } = typeof read === "string" ? {} : read;
     // Only a stage can return to its old value, so only there the time of the reading itself can hide a restart.
-    const hasGap = (boot?.kind === "stage" ? clock.mono() : startedAt) - readAt > maxGapMs;
-    readAt = clock.mono();
-    if (hasGap || state !== "off") offSince = undefined;
-    if (state === "off") offSince ??= readAt;
-    hasRestarted ||= moved === true;
-    if (hasGap || moved === undefined) signalIs = "unknown";
-    else if (moved && signalIs === "unmoved") signalIs = "moved";
+    const hasGap = (boot?.kind === "stage" ? clock.mono() : startedAt) - found.readAt > maxGapMs;
+    found.readAt = clock.mono();
+    if (hasGap || state !== "off") found.offSince = undefined;
+    if (state === "off") found.offSince ??= found.readAt;
+    found.hasRestarted ||= moved === true;
+    if (hasGap || moved === undefined) found.signalIs = "unknown";
+    else if (moved && found.signalIs === "unmoved") found.signalIs = "moved";
   };
 
   const expected = (): { readonly verdict: Verdict; readonly inMs: number } | undefined => {
-    if (hasUpdate || !isSilent || clock.mono() - readAt > maxGapMs) return undefined;
-    if (offSince !== undefined) return mayBeOff ? { verdict: "off", inMs: offSince + milliseconds(offFor) - readAt } : undefined;
+    if (found.hasUpdate || !found.isSilent || clock.mono() - found.readAt > maxGapMs) return undefined;
+    if (found.offSince !== undefined)
+      return mayBeOff ? { verdict: "off", inMs: found.offSince + milliseconds(offFor) - found.readAt } : undefined;
     // A machine that has answered since its last lease may be shutting down in order, or be in a kexec.
-    if (cutAt === undefined || signalIs === "unknown" || aliveAt !== renewedAt) return undefined;
-    if (signalIs === "moved" && !cutRestarting) return undefined;
-    return { verdict: signalIs === "moved" ? "restarting" : "hung", inMs: cutAt - clock.mono() };
+    if (cutAt === undefined || found.signalIs === "unknown" || found.aliveAt !== renewedAt) return undefined;
+    if (found.signalIs === "moved" && !cutRestarting) return undefined;
+    return { verdict: found.signalIs === "moved" ? "restarting" : "hung", inMs: cutAt - clock.mono() };
   };
   const verdict = (): Verdict | undefined => {
     const next = expected();
@@ -75,24 +94,25 @@ export function createSuspect({ boot, cutAt, machine, mayBeOff, renewedAt }: Sus
   };
 
   return {
+    findings: found,
     verdict,
     dueInMs: () => expected()?.inMs,
-    hasRestarted: () => hasRestarted,
-    unsignalledMs: () => (signalIs === "unmoved" ? Math.max(longestSilenceMs, clock.mono() - aliveAt) : undefined),
+    hasRestarted: () => found.hasRestarted,
+    unsignalledMs: () => (found.signalIs === "unmoved" ? Math.max(found.longestSilenceMs, clock.mono() - found.aliveAt) : undefined),
     async recheck(signal) {
       await readBmc(true, signal);
       return verdict();
     },
     async probe(signal) {
       // Updates take several requests, so the first reading of the signal does not wait for them.
-      await readBmc(hasUpdate === undefined && readAt !== renewedAt, signal);
+      await readBmc(found.hasUpdate === undefined && found.readAt !== renewedAt, signal);
       // Silence takes seconds to observe, and a run observes it again before each act.
-      if (offSince === undefined ? signalIs === "unknown" : isSilent) return;
+      if (found.offSince === undefined ? found.signalIs === "unknown" : found.isSilent) return;
       const signs = await answerOrReason(() => ports.os.signsOfLife(machine, signal));
-      isSilent = typeof signs !== "string" && signs.length > 0 && !signs.some(({ answered, refused }) => answered || refused);
-      if (isSilent) return;
-      longestSilenceMs = Math.max(longestSilenceMs, clock.mono() - aliveAt);
-      aliveAt = clock.mono();
+      found.isSilent = typeof signs !== "string" && signs.length > 0 && !signs.some(({ answered, refused }) => answered || refused);
+      if (found.isSilent) return;
+      found.longestSilenceMs = Math.max(found.longestSilenceMs, clock.mono() - found.aliveAt);
+      found.aliveAt = clock.mono();
     },
   };
 }

@@ -2,20 +2,10 @@ import { hasEnded, isShuttingDown, type NodeView, takesNewPods } from "#adapters
 import { milliseconds, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFirmware } from "../fleet/boots.ts";
+import type { Lease } from "../fleet/leases.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Calibration, canMove, hungAfterMs, validCalibration } from "./rules/evidence.ts";
 import type { Suspicion } from "./suspect.ts";
-
-/** A machine's lease, as this instance has seen it. */
-export interface Lease {
-  readonly machine: string;
-  /** Its Node as the kubelet last reported it. */
-  node: NodeView;
-  /** On the monotonic clock. */
-  readonly renewedAt: number;
-  /** False if the lease was already in this state when the watch began, so it may be older. */
-  readonly wasSeenRenewed: boolean;
-}
 
 /** How long after its last lease a calibrated machine may be cut. A written patience is a minimum. */
 export async function cutAfterMs(machine: string, calibration: Calibration, { inventory }: Pick<Ports, "inventory">): Promise<number> {

@@ -11,13 +11,14 @@ type Sources = Pick<Ports, "inventory" | "cluster" | "policy">;
 /** The groups in which too many machines are sick for one cause, or were until recently. */
 export const sickStorms = ({ store }: StormRuntime): Storms => createStorms(store, "storms.sick");
 
-/** The groups in which too many machines are sick for one cause now. Held machines do not count, nor do those that are not for a repair. */
+/** The groups in which too many machines have fallen sick together for one cause. Held machines do not count, nor do those that are not for a repair. */
 export async function stormyGroups(diagnoses: ReadonlyMap<string, Diagnosis>, runtime: StormRuntime, ports: Sources): Promise<string[]> {
   if (diagnoses.size < 2) return [];
   const { meant } = await readOutage(ports.cluster.seen()?.nodes ?? [], await fromPicture(runtime, ports.inventory));
   const sick = meant.filter(({ name }) => (diagnoses.get(name)?.remedy?.level ?? "hands") !== "hands");
   const byCause = Map.groupBy(sick, ({ name }) => `${diagnoses.get(name)?.code}/${diagnoses.get(name)?.subject}`);
-  return [...new Set([...byCause.values()].flatMap((lost) => stormsIn({ meant, lost }, ports.policy.storm)))];
+  const failedAt = new Map([...diagnoses].map(([machine, { since }]) => [machine, Date.parse(since)]));
+  return [...new Set([...byCause.values()].flatMap((lost) => stormsIn({ meant, lost, failedAt }, ports.policy.storm)))];
 }
 
 /** Notes the storms of these diagnoses, so that every worker knows them until their cooldown is over. */

@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Storm } from "#events";
+import type { Incident, Storm } from "#events";
 
 /**
  * Which of the machines that should be on are lost now. Machines that are held, quarantined or meant to be off are in neither list, except
@@ -8,6 +8,57 @@ import type { Storm } from "#events";
 export interface Outage {
   readonly meant: readonly Machine[];
   readonly lost: readonly Machine[];
+  /** When each lost machine failed, in wall clock milliseconds. A machine without a time counts as failed together with any other. */
+  readonly failedAt?: ReadonlyMap<string, number | undefined>;
+}
+
+/** The last renewal of a lease, in wall clock milliseconds. Unless it `wasSeen`, it may have been earlier. */
+export interface Renewal {
+  readonly at: number;
+  readonly wasSeen: boolean;
+}
+
+/** What dates the failure of a machine. */
+export interface FailureSigns {
+  readonly renewal: Renewal | undefined;
+  readonly incident: Incident | undefined;
+  /** When its Node became Unknown. ISO 8601. */
+  readonly unknownSince?: string | undefined;
+  /** When a run last switched it. ISO 8601. */
+  readonly switchedAt: string | undefined;
+}
+
+/**
+ * When a machine failed; `undefined` if nothing tells. A renewal that was seen is exact. Any other sign can only be too late, so the earliest
+ * counts: an incident opens late after an API outage, and a restarted control plane may give an Unknown Node a new time.
+ */
+export function failureTime({ incident, renewal, switchedAt, unknownSince }: FailureSigns): number | undefined {
+  const open = incident?.state === "open" ? incident : undefined;
+  const signs = [renewal?.at ?? Number.NaN, open?.silentSince ?? open?.openedAt ?? Number.NaN, Date.parse(unknownSince ?? "")];
+  const known = signs.filter(Number.isFinite);
+  if (known.length === 0) return undefined;
+  const silentSince = renewal?.wasSeen ? renewal.at : Math.min(...known);
+  // A machine that was off fails when it is started. One that was lost before keeps its time, so a power cycle cannot split a mass failure.
+  const startedAt = Date.parse(switchedAt ?? "");
+  return startedAt > silentSince && !(open && open.openedAt < startedAt) ? startedAt : silentSince;
+}
+
+/**
+ * The largest set of failures that happened together: the longest chain without a gap of more than `windowMs`, and all failures whose time
+ * is unknown. Failures are compared only with each other, so a mass failure does not end by growing old.
+ */
+export function lostTogether<Failure extends { readonly at: number | undefined }>(
+  failures: readonly Failure[],
+  windowMs: number,
+): Failure[] {
+  const times = failures.flatMap(({ at }) => (at === undefined || Number.isNaN(at) ? [] : at)).toSorted((a, b) => a - b);
+  let longest = { from: 0, to: 0, count: 0 };
+  let chain = longest;
+  for (const at of times) {
+    chain = chain.count > 0 && at - chain.to <= windowMs ? { ...chain, to: at, count: chain.count + 1 } : { from: at, to: at, count: 1 };
+    if (chain.count >= longest.count) longest = chain;
+  }
+  return failures.filter(({ at }) => at === undefined || Number.isNaN(at) || (at >= longest.from && at <= longest.to));
 }
 
 /** Something that several lost machines have in common. */
@@ -37,9 +88,9 @@ export function inCommon({ lost, meant }: Outage): readonly Shared[] {
 export interface StormLimits {
   /** Share of a group that may be lost at once, 0 to 1. One lost machine is always allowed. */
   readonly share: number;
-  /** How many machines of the fleet may be lost at once, however large the fleet is. */
+  /** How many machines of the fleet may be lost, however large the fleet is and whenever they failed. */
   readonly most: number;
-  /** Machines that are lost within this time of each other belong together: one is recovered first. */
+  /** Machines that are lost within this time of each other have failed together. */
   readonly windowMs: number;
   /** For how long after a storm no recovery begins. */
   readonly cooldownMs: number;
@@ -48,16 +99,34 @@ export interface StormLimits {
 /** The group of all machines. */
 export const fleet = "the fleet";
 
+type Limits = Omit<StormLimits, "cooldownMs">;
+
+/** Whether so many lost machines are a storm whenever they failed. A switch may lose its ports one by one. */
+export const isBeyondMost = (count: number, { most }: Pick<StormLimits, "most">): boolean => count > Math.max(1, most);
+
+/** The lost machines of a group that count towards its storm. */
+export function lostTogetherIn(group: string, { failedAt, lost }: Outage, limits: Limits): readonly Machine[] {
+  if (group === fleet && isBeyondMost(lost.length, limits)) return lost;
+  const within = lost.filter(({ domains }) => group === fleet || domains.includes(group));
+  const failures = within.map((machine) => ({ machine, at: failedAt?.get(machine.name) }));
+  return lostTogether(failures, limits.windowMs).map(({ machine }) => machine);
+}
+
 /**
- * The groups that have lost more machines than allowed: the whole fleet, or the machines of one failure domain, such as a switch.
+ * The groups in which more machines than allowed have failed together: the whole fleet, or one failure domain, such as a switch.
  *
- * @param more judges each group as if it had lost this many more machines
+ * @param oneMoreAt judges each group as if it lost one more machine at this time
  */
-export function stormsIn({ lost, meant }: Outage, limits: Pick<StormLimits, "most" | "share">, more: 0 | 1 = 0): readonly string[] {
+export function stormsIn({ failedAt, lost, meant }: Outage, limits: Limits, oneMoreAt?: number): readonly string[] {
+  const more = oneMoreAt === undefined ? [] : [{ at: oneMoreAt }];
   // One lost machine is always allowed.
-  if (lost.length + more < 2) return [];
-  const [sizes, losses] = [countByGroup(meant), countByGroup(lost)];
-  return [...losses].flatMap(([group, count]) => (count + more > maxLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
+  if (lost.length + more.length < 2) return [];
+  const sizes = countByGroup(meant);
+  const failures = lost.flatMap(({ domains, name }) => [fleet, ...domains].map((group) => ({ group, at: failedAt?.get(name) })));
+  return [...Map.groupBy(failures, ({ group }) => group)].flatMap(([group, its]) => {
+    if (group === fleet && isBeyondMost(its.length + more.length, limits)) return group;
+    return lostTogether([...its, ...more], limits.windowMs).length > maxLost(group, sizes.get(group) ?? 0, limits) ? group : [];
+  });
 }
 
 /** How many machines of a group of this size may fail at once without a storm. */

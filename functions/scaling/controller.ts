@@ -1,8 +1,10 @@
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
+  type AgeTimers,
   type Bucket,
   type Controller,
   type ControllerContext,
+  defineTimers,
   listed,
   type RuntimeContext,
   scaleUpRequested,
@@ -30,6 +32,12 @@ const gatherMs = 100;
 const againMs = 20_000;
 const watched: readonly Bucket[] = ["capacity", "incidents", "ledger", "runs", "settings"];
 
+/** For how long pods have waited, room has been unused, wakes have been orphaned, and machines have been idle. */
+type ScalingAges = Record<"waiting" | "unused" | "orphaned" | "unneeded", AgeTimers>;
+const noAges = (): ScalingAges => ({ waiting: {}, unused: {}, orphaned: {}, unneeded: {} });
+/** `lastAt` is the last round that saw the pods, on the monotonic clock. */
+const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGATIVE_INFINITY }));
+
 /**
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
  * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
@@ -43,7 +51,10 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
   let round: ReturnType<typeof createRound> | undefined;
-  let lastAt = clock.mono();
+  const startAgain = (): void => {
+    round = undefined;
+    scalingTimers(runtime).ages = noAges();
+  };
   const idleMs = (): number => (ports.scheduling.seen()?.pending.length ? busyMs : quietMs);
   return {
     name: "scaling",
@@ -56,16 +67,17 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
     minPauseMs: (tookMs) => Math.min(busyMs, Math.max(gatherMs, 9 * tookMs)),
     watch: ({ wake }) => ports.scheduling.watch(wake),
     lead({ wake }: ControllerContext): () => void {
-      round = undefined;
+      if (round) startAgain();
       return picture.onChange((bucket) => round && watched.includes(bucket) && wake());
     },
     async reconcile(): Promise<number> {
       const fleet = await ports.capacity.fleet();
+      const timers = scalingTimers(runtime);
       // A machine may have been busy while this process did not look, so all times count from the start again.
-      if (!fleet.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
-      lastAt = clock.mono();
+      if ((round && !fleet.load) || clock.mono() - timers.lastAt > 3 * quietMs) startAgain();
       if (!fleet.load) return idleMs();
-      round ??= createRound(runtime, ports, quietMs);
+      timers.lastAt = clock.mono();
+      round ??= createRound(runtime, ports, quietMs, timers.ages);
       return await round(fleet, fleet.load);
     },
     problems: async () => findInCapacity(await ports.capacity.fleet(), ports),
@@ -73,12 +85,12 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
 }
 
 /** Returns the work of one round, which returns how soon the next one is due. */
-function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
+function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, ages: ScalingAges) {
   const { clock, store } = runtime;
   const records = createScaleRecords(store);
   const publish = createPublisher(runtime);
-  const keepDemands = createDemandKeeper(records, clock, ports.scheduling);
-  const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);
+  const keepDemands = createDemandKeeper(records, clock, ports.scheduling, ages);
+  const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills, ages.unneeded);
   const tellPods = createPodTeller(runtime, ports.scheduling);
   const learn = createLearner(records, clock, ports);
 

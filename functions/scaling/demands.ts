@@ -1,5 +1,5 @@
 import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
-import { type Ages, type Clock, createAges, dayMs, forEachConcurrently, isSameJson } from "#events";
+import { type Ages, type AgeTimers, agesIn, type Clock, dayMs, forEachConcurrently, isSameJson } from "#events";
 import { type Fleet, isAwake, podsToPlace, waitsForPerson } from "../fleet/fleet.ts";
 import { airingCause, type Demand, minimumCause, type ScaleRecords } from "../fleet/records.ts";
 import { afterPeriod } from "./timed-wakes.ts";
@@ -16,10 +16,15 @@ const orphanMs = 120_000;
 const rememberedMs = 30 * dayMs;
 
 /** Returns a function that keeps one record for each cause. That function returns in how many milliseconds the next cause has settled. */
-export function createDemandKeeper(records: ScaleRecords, clock: Clock, { selects }: Pick<Scheduling, "selects">) {
-  const waiting = createAges<string>(clock);
-  const unused = createAges<string>(clock);
-  const judgeWakes = createWakeJudge(records, clock);
+export function createDemandKeeper(
+  records: ScaleRecords,
+  clock: Clock,
+  { selects }: Pick<Scheduling, "selects">,
+  timers: Record<"waiting" | "unused" | "orphaned", AgeTimers>,
+) {
+  const waiting = agesIn(clock, timers.waiting);
+  const unused = agesIn(clock, timers.unused);
+  const judgeWakes = createWakeJudge(records, clock, timers.orphaned);
 
   return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
     const { demands, now } = fleet;
@@ -80,8 +85,8 @@ function settlingTimes(fleet: Fleet, load: Load, waiting: Ages<string>): Readonl
 }
 
 /** Returns a function that ends the planned wakes that are over, and remembers those that did not help their causes. */
-function createWakeJudge(records: ScaleRecords, clock: Clock) {
-  const ages = createAges<string>(clock);
+function createWakeJudge(records: ScaleRecords, clock: Clock, timers: AgeTimers) {
+  const ages = agesIn(clock, timers);
   return async (fleet: Fleet, pending: ReadonlyMap<string, readonly PendingPod[]>, judge: Judge) => {
     const { members, open, wakes } = fleet;
     const over = Object.entries(wakes).filter(

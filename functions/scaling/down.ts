@@ -1,5 +1,5 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
-import { bmcFailureText, type Clock, cached, createAges, explain, humanDuration, milliseconds } from "#events";
+import { type AgeTimers, agesIn, bmcFailureText, type Clock, cached, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
 import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
@@ -32,8 +32,8 @@ export const sleepsLeft = ({ members }: Fleet): number =>
  *
  * @param drills whether a machine needs a passed drill
  */
-export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean) {
-  const unneeded = createAges<string>(clock);
+export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean, timers: AgeTimers = {}) {
+  const unneeded = agesIn(clock, timers);
   const readStorage = createStorageReader(ports, clock);
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 

@@ -1,6 +1,7 @@
 import {
   type Controller,
   createRecords,
+  defineTimers,
   explain,
   isSameJson,
   type LedgerEntry,
@@ -25,6 +26,9 @@ const storeEveryMs = 60_000;
 /** How often the cluster is asked which machines hold storage. */
 const askClusterMs = 300_000;
 const storageKey = "ups-storage";
+
+/** By UPS: since when it has been on its present supply, and when it was last read. On the monotonic clock. */
+const supplyTimers = defineTimers(() => new Map<string, { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number }>());
 
 /**
  * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
@@ -87,22 +91,22 @@ export function upsStorageController(
 /** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */
 function createReader(
   supply: Supply,
-  { clock, log, store }: Pick<RuntimeContext, "clock" | "log" | "store">,
+  { clock, log, picture, store }: Pick<RuntimeContext, "clock" | "log" | "picture" | "store">,
 ): (signal: AbortSignal) => Promise<UpsSeen> {
   const { device, name } = supply;
   const records = createRecords<UpsSeen>(store.kv, "capacity");
   const unread: UpsSeen = { name, on: "unknown" };
   const withoutNumbers = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
-  let last: { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number } | undefined;
   let logged: UpsSeen["on"] | undefined;
   return async (signal) => {
     const reading = await device.read(signal).catch(explain);
     signal.throwIfAborted();
     const on = typeof reading === "string" ? "unknown" : supplyOf(reading);
     const at = clock.mono();
+    const last = supplyTimers({ picture }).get(name);
     const same = last?.on === on && at - last.at < gapMs ? last : { since: at, at };
     // A few missed readings do not start the count again.
-    if (on !== "unknown") last = { on, since: same.since, at };
+    if (on !== "unknown") supplyTimers({ picture }).set(name, { on, since: same.since, at });
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
     const stored = await records.change(upsKey(name), (before = unread) => {
       const faults = nextUpsFaults(before.faults ?? [], reading, time.now);

@@ -1,5 +1,6 @@
 import {
   builtinTypeOf,
+  defineTimers,
   type EventDefinition,
   outcomeOfRun,
   type RunStatus,
@@ -48,6 +49,9 @@ export function stuckOf(machine: string, order: Order, isLate: boolean): Stuck[]
   return why === undefined ? [] : [{ machine, why }];
 }
 
+/** The orders by function and machine. */
+const orderTimers = defineTimers((): Record<string, Map<string, Order>> => ({}));
+
 /**
  * Orders runs of one function, and follows them. This is kept in memory only: another worker finds the unfinished runs in the store, and a
  * second run on a machine finds nothing left to do.
@@ -59,11 +63,16 @@ export function createOrders<Data extends { machine: string }>(
 ) {
   const { bus, clock, picture, site } = runtime;
   const source = `lightsout/${site}/ups`;
-  const orders = new Map<string, Order>();
+  const current = (): Map<string, Order> => {
+    const all = orderTimers(runtime);
+    all[name] ??= new Map();
+    return all[name];
+  };
   return {
-    of: (machine: string) => orders.get(machine),
+    of: (machine: string) => current().get(machine),
     /** Reads how far the runs are. `causes` has every machine that needs a run now; the others are forgotten. */
     async update(causes: ReadonlyMap<string, string>): Promise<void> {
+      const orders = current();
       for (const [machine, { cause }] of orders) if (causes.get(machine) !== cause) orders.delete(machine);
       if (causes.size === 0) return;
       const open = await picture.records<RunSummary>("runs");
@@ -85,6 +94,7 @@ export function createOrders<Data extends { machine: string }>(
     async give(data: Data, cause: string): Promise<void> {
       const id = stableId(name, data.machine, runtime.worker(), clock.mono());
       await bus.publish(event, data, { id, source });
+      const orders = current();
       const attempt = (orders.get(data.machine)?.attempt ?? -1) + 1;
       orders.set(data.machine, { run: runIdOf(site, name, source, id), cause, attempt, at: clock.mono() });
     },

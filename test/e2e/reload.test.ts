@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, test } from "vitest";
+import { lossTimers } from "#functions/recovery/watched.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
 const off = { action: "off", reason: "a test" };
@@ -38,6 +39,18 @@ describe.concurrent("reloading the configuration", () => {
     context
       .expect(journal.filter((entry) => entry.is === "intent").map((entry) => entry.step).length)
       .toBe(new Set(journal.flatMap((entry) => (entry.is === "intent" ? [entry.step] : []))).size);
+  });
+
+  test("does not restart the grace period, whether it succeeds or fails", async (context) => {
+    const scene = await startScene(context);
+    const seeingSince = () => lossTimers(scene.lightsout.worker.runtime).seeingSince;
+    const seesCluster = () => scene.until("it sees the cluster", () => scene.lightsout.ports.cluster.seen()?.reachable);
+    await seesCluster();
+    const before = seeingSince();
+    await context.expect(scene.reload(() => ({ functions: join(scene.folder, "missing") }))).rejects.toThrow();
+    await scene.reload(() => ({ grace: "20s" }));
+    await seesCluster();
+    context.expect([typeof before, seeingSince()]).toEqual(["number", before]);
   });
 
   test("changes nothing if the new configuration is invalid", async (context) => {

@@ -77,7 +77,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   expect(box.writes.map((write) => write.verb)).toEqual(["force-off", "power-on"]);
   expect(box.did).toEqual({ ...untouched, on: 1, off: 1, cordon: 1, uncordon: 1, taint: 1, untaint: 1 });
   expect(await rig.runtime.ledger.of("gpu-02")).toEqual({
-    switched: { to: "on", at: expect.any(String) },
+    switched: { to: "on", at: expect.any(String), function: "node-lost" },
     machine: "gpu-02",
     turn: run,
     anew: { run, function: "node-lost", position: expect.any(Number), ended: expect.any(Number) },

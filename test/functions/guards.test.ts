@@ -6,7 +6,7 @@ import nodeLost from "#functions/node-lost.ts";
 import { freeAgain } from "#functions/rules/budget.ts";
 import { judgeLedger } from "#functions/rules/holds.ts";
 import { judgeIdentity, twinsIn } from "#functions/rules/identity.ts";
-import { nextStorms, stormsIn } from "#functions/rules/storms.ts";
+import { failureTime, nextStorms, stormsIn } from "#functions/rules/storms.ts";
 
 const minute = 60_000;
 
@@ -27,6 +27,44 @@ describe("stormsIn", () => {
     [11, 1000, true],
   ])("%i of %i lost machines are a storm: %s", (lost, of, is) => {
     expect(storms(lost, of)).toEqual(is ? ["the fleet"] : []);
+  });
+
+  const failedAt = (...minutes: (number | undefined)[]) => new Map(minutes.map((at, index) => [`m-${index}`, at && at * minute]));
+  const limits = { share: 0.2, most: 10, windowMs: 10 * minute };
+
+  test.each([
+    [[1, 2, 3], true],
+    [[1, 11, 21], true],
+    [[1, 11, 22], false],
+    [[1, 180, 181], false],
+    [[1, 2, 3, 5000], true],
+    [[1, 2, undefined], true],
+    [[1, 180, undefined], false],
+    [[1, 12, 23, 34, 45, 56, 67, 78, 89, 100], false],
+    [[1, 12, 23, 34, 45, 56, 67, 78, 89, 100, 111], true],
+  ])("machines that failed at the minutes %j are a storm in a fleet of 12: %s", (minutes, is) => {
+    expect(stormsIn({ meant: meant(12), lost: meant(minutes.length), failedAt: failedAt(...minutes) }, limits).length > 0).toBe(is);
+  });
+
+  test("one more failure makes a storm only soon after the others", () => {
+    const outage = { meant: meant(5), lost: meant(1), failedAt: failedAt(1) };
+    expect([11, 12].map((at) => stormsIn(outage, limits, at * minute))).toEqual([["the fleet"], []]);
+  });
+
+  const iso = (minutes: number) => new Date(minutes * minute).toISOString();
+  const incident = (minutes: number, state = "open") => ({ state, silentSince: minutes * minute, openedAt: (minutes + 1) * minute });
+
+  test.each([
+    ["nothing is known", {}, undefined],
+    ["its Node was marked Unknown again", { incident: incident(5), unknownSince: iso(500) }, 5 * minute],
+    ["the API was down when it failed", { incident: incident(500), unknownSince: iso(5) }, 5 * minute],
+    ["an earlier incident is closed", { incident: incident(5, "closed"), unknownSince: iso(500) }, 500 * minute],
+    ["it renewed its lease during its incident", { incident: incident(5), renewal: { at: 500 * minute, wasSeen: true } }, 500 * minute],
+    ["its lease is older than the watch", { incident: incident(5), renewal: { at: 500 * minute, wasSeen: false } }, 5 * minute],
+    ["it was off, and did not boot", { unknownSince: iso(5), switchedAt: iso(500) }, 500 * minute],
+    ["it was lost, and a power cycle did not help", { incident: incident(5), switchedAt: iso(500) }, 5 * minute],
+  ])("the time of a failure if %s", (_, signs, expected) => {
+    expect(failureTime(signs)).toBe(expected);
   });
 
   test("a switch has its own limit, even if the losses are few for the fleet", () => {

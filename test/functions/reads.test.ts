@@ -38,7 +38,7 @@ async function hall(size: number, isLost: (index: number) => boolean) {
   const byName = new Map(machines.map((machine) => [machine.name, machine]));
   const inventory = { machines: () => machines, has: (name: string) => byName.has(name), machine: (name: string) => byName.get(name) };
   const nodes = machines.map(({ name }, index) => ({ machine: name, ready: isLost(index) ? "unknown" : "true" }) as NodeView);
-  const sources = { ...recordsIn(store, clock, 0), clock, specs: [], store, inventory: inventory as unknown as Inventory };
+  const sources = { ...recordsIn(store, clock, 0), clock, picture: {}, specs: [], store, inventory: inventory as unknown as Inventory };
   await sources.settings.migrateHolds();
   Object.assign(read, { records: 0, lists: 0 });
   return { nodes, read, sources };
@@ -72,7 +72,7 @@ test("the storm guard judges as if it had read every machine", async () => {
       else if (is !== "on") await ledger.change(`m${index}`, (entry) => ({ ...entry, ...(is === "off" ? { want: is } : { quarantine }) }));
     }
     const everything = { ...sources, settings: { ...settings, holds: (now: number) => settings.holds(now) } };
-    const whole = stormsIn(await readCutOff(nodes, everything), limits);
+    const whole = stormsIn(await readCutOff(nodes, everything, limits), limits);
     const found = await readStorms(nodes, sources, limits);
     // A storm of the fleet holds every machine back.
     if (whole.includes(fleet)) expect(found).toContain(fleet);
@@ -98,11 +98,12 @@ test("the storm guard reads the power of a lost machine once, and counts one tha
   const reads = async (m1: object) => {
     Object.assign(sources.inventory.machine("m1"), m1);
     read.records = 0;
-    return [(await readCutOff(nodes, sources)).lost.map(({ name }) => name), read.records];
+    return [(await readCutOff(nodes, sources, limits)).lost.map(({ name }) => name), read.records];
   };
   for (const machine of ["m0", "m1"]) await sources.store.kv.put("seen", powerKey(machine), { machine, state: "off", unproven: true }, 0);
   const [lost, records] = await reads({});
-  expect([lost, await reads({ bmc: { kind: "wol", can: ["on"] } })]).toEqual([[], [["m1"], records]]);
+  // The ledger and the incident date the failure of a machine that counts.
+  expect([lost, await reads({ bmc: { kind: "wol", can: ["on"] } })]).toEqual([[], [["m1"], records + 2]]);
 });
 
 test("recoveries that wait in a storm do not read each other's entries in the index of runs", async () => {

@@ -51,6 +51,8 @@ export interface Rig {
   /** Returns the run's open question. */
   answer(run: string, approve: boolean, actor?: string): Promise<void>;
   runsOf(machine: string): Promise<readonly RunSummary[]>;
+  /** Stops only the controllers, as a reload does. */
+  stopControllers(): Promise<void>;
   /** For a test of many rigs; the end of the test stops what is left. */
   stop(): Promise<void>;
 }
@@ -81,7 +83,8 @@ export async function startRig(
   const { runtime, runs } = worker;
   await worker.start();
   const names = options.watch === true ? undefined : ["incidents", ...(options.watch || [])];
-  const stops: (() => void | Promise<void>)[] = [await startControllers({ worker, ports }, { adapt: options.adapt ?? only(names) })];
+  const stopControllers = await startControllers({ worker, ports }, { adapt: options.adapt ?? only(names) });
+  const stops: (() => void | Promise<void>)[] = [stopControllers];
   stops.push(
     () => worker.stop(),
     () => clock.kill(),
@@ -134,6 +137,7 @@ export async function startRig(
       const { step, nonce, digest } = asked;
       await rig.say("approval-decided", { run, step, nonce, digest, approve }, { actor });
     },
+    stopControllers,
     stop,
     runsOf: async (machine) =>
       (await Array.fromAsync(runs.newest()))

@@ -18,6 +18,12 @@ export const clusterHelp = {
       "A run that has started to act waits for up to a day with its timeouts paused. Then it fails, and its machine is quarantined.",
     ],
   },
+  "cluster-unstable": {
+    meaning: "The Kubernetes API fails so often that the grace period after an outage never ends, so Lightsout detects no failed workers.",
+    causes: "An API server or etcd keeps restarting, or a load balancer or the network drops connections.",
+    steps: [step("Test the API", "lightsout doctor"), step("Look for control plane pods that restart", "kubectl -n kube-system get pods")],
+    notes: ["The problem clears when the API has responded for a whole grace period."],
+  },
   "no-cluster": {
     meaning:
       "The file in cluster.kubeconfig does not exist, and Lightsout has never seen a healthy Node. Machines that are off raise no alarm.",

@@ -80,6 +80,15 @@ export const machineHelp = {
       step("If it is down on purpose, retire it", "lightsout retire <machine>"),
     ],
   },
+  "late-lease": {
+    meaning:
+      "The machine has not renewed its lease for minutes while others have, but its Node is still Ready. It may be hung, and no recovery starts.",
+    causes: "kube-controller-manager is down, so no Node is marked Unknown. Or the kubelet is running, but cannot write its lease.",
+    steps: [
+      step("Check that kube-controller-manager is running", "kubectl -n kube-system get pods"),
+      step("If the machine's console shows a hang, power-cycle it", "lightsout power cycle <machine> --hard --confirm <machine>"),
+    ],
+  },
   storm: {
     meaning: "Many machines stopped responding at once. Automatic recovery is paused, because power cycles do not fix a shared failure.",
     causes: "A failed network switch, PDU or control plane.",

@@ -136,7 +136,7 @@ export async function notePower(
     if (!isNewStart && !isNewCut && !isNewSwitch) return now;
     return {
       ...now,
-      ...(isNewSwitch && { switched }),
+      ...(isNewSwitch && { switched: { ...switched, function: by } }),
       ...(isNewStart && {
         anew: { run, function: by, position: started.position, ...(finished.position !== undefined && { ended: finished.position }) },
       }),

@@ -3,7 +3,7 @@ import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import { type StepSignal, sleepOnClock } from "../../time-limits.ts";
-import { elapsedBetween, elapsedSince, jumpSince } from "../../uptime.ts";
+import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { withSlot } from "./slots.ts";
@@ -25,8 +25,8 @@ export const outageMs = 24 * 3_600_000;
 
 /**
  * Journals a wait's deadline once and counts down to it. A resumed run keeps the deadline, except for short waits: a wait that is no longer
- * than the possible difference between two workers' clocks starts again with each worker. The countdown can be paused while the cluster is
- * unreachable.
+ * than the possible difference between two workers' clocks starts again on another host, or after a reboot. The countdown can be paused while
+ * the cluster is unreachable.
  *
  * @param about.since the act whose outcome starts the wait; default now
  * @param about.event the type of the event that ends the wait
@@ -39,7 +39,8 @@ export async function countdown(
 ): Promise<Countdown> {
   const { journal, runtime } = context;
   const { clock } = runtime;
-  const isOurs = ({ by }: Entry) => by === runtime.worker() || withinMs > clocksApartMs;
+  const { boot } = uptimeOf(clock);
+  const isOurs = ({ by, uptime }: Entry) => by === runtime.worker() || uptime?.boot === boot || withinMs > clocksApartMs;
   const noted = replayable(journal.entries).findLast(
     (entry): entry is Extract<Entry, { is: "waiting" }> =>
       entry.is === "waiting" && entry.step === step && (entry.until !== undefined || entry.left !== undefined) && isOurs(entry),

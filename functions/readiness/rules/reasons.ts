@@ -106,6 +106,7 @@ export const reasons = {
     what: "will not be recovered without approval for up to a day: the same workload ran on several failed machines",
     hands: "Check whether that workload crashes machines",
   }),
+  "late-lease": fault("elsewhere"),
   dependency: fault("elsewhere"),
   misconfigured: fault("elsewhere"),
   quarantined: fault("elsewhere"),
@@ -132,6 +133,7 @@ export const reasons = {
 
   // Missing readings
   cluster: fault("elsewhere"),
+  "cluster-unstable": fault("elsewhere"),
   controller: fault("elsewhere"),
   stale: fault("elsewhere"),
   unread: fault({ what: "may not be recoverable: the power state and identity have not been read", afterMs: 15 * minutes }),

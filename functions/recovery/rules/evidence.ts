@@ -75,7 +75,10 @@ export function createOldBootTest(): (node: NodeView) => boolean {
 
 /** The Nodes as Kubernetes will show them if the late leases are not renewed. */
 export const withLateAsUnknown = (nodes: readonly NodeView[], late: ReadonlySet<string> | undefined): readonly NodeView[] =>
-  late?.size ? nodes.map((node) => (late.has(node.machine ?? "") ? { ...node, ready: "unknown" } : node)) : nodes;
+  late?.size ? nodes.map((node) => (late.has(node.machine ?? "") && node.ready !== "unknown" ? asUnknown(node) : node)) : nodes;
+
+/** The time of the Node's present condition would date the failure too early. */
+const asUnknown = ({ readySince: _, ...node }: NodeView): NodeView => ({ ...node, ready: "unknown" });
 
 /** Whether a pod would start elsewhere once its machine is fenced. */
 export const canMove = (pod: PodView, elsewhere: { readonly hasNodes: boolean; readonly hasGpus: boolean }): boolean =>

@@ -22,7 +22,11 @@ export function createBareFleet(templates: readonly Template[], scheduling: Pick
     },
     changeWake: async (machine) => void wakes.delete(machine),
   };
-  const keep = createDemandKeeper(records as ScaleRecords, { mono: () => now, now: () => now } as Clock, scheduling);
+  const keep = createDemandKeeper(records as ScaleRecords, { mono: () => now, now: () => now } as Clock, scheduling, {
+    waiting: {},
+    unused: {},
+    orphaned: {},
+  });
   const read = (load: Load) => {
     const members = templates.map((template) => {
       const name = template.node;
