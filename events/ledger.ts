@@ -38,8 +38,8 @@ export interface LedgerEntry extends DesiredPower {
    * the run ended.
    */
   readonly anew?: { readonly run: string; readonly function: string; readonly position: number; readonly ended?: number };
-  /** How the last run that switched it has left its power. Earlier releases did not write the run's `function`. */
-  readonly switched?: Switched & { readonly function?: string };
+  /** How the last run that switched it has left its power. */
+  readonly switched?: Switched;
   /** The run that last left the machine switched off: the event position and the time when that was observed, and how the run ended. */
   readonly cut?: {
     readonly run: string;

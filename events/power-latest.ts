@@ -7,6 +7,8 @@ import type { ActVerb } from "./runtime/permit.ts";
 export interface Switched {
   readonly to: "on" | "off" | "unknown";
   readonly at: string;
+  /** The function of that run. Only the ledger has it, and earlier releases did not write it. */
+  readonly function?: string;
 }
 
 /** Not every machine starts when its outlets are switched on. */

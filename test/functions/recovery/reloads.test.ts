@@ -5,12 +5,13 @@ import { readGrace } from "#functions/recovery/grace.ts";
 import { assemble } from "../assemble.ts";
 import { only, startControllers } from "../controllers.ts";
 import { rack, startRig } from "../rig.ts";
+import { startSite } from "../scaling/site.ts";
 import { fastSite } from "./fast-site.ts";
 
 const watch = ["incidents", "recovery", "late-leases", "storms"];
 
 /** Returns a function that reloads as `serve` does: the new instance starts before the old one stops. */
-function reloader(rig, options = {}) {
+function reloader(rig, options = {}, names = watch) {
   let current = { worker: rig.worker, stop: rig.stopControllers };
   const close = async ({ stop, worker }) => {
     await stop();
@@ -22,7 +23,7 @@ function reloader(rig, options = {}) {
     handOverTimers(current.worker.runtime, next.worker.runtime);
     await next.worker.start();
     const old = current;
-    current = { worker: next.worker, stop: await startControllers(next, { adapt: only(watch) }) };
+    current = { worker: next.worker, stop: await startControllers(next, { adapt: only(names) }) };
     await close(old);
   };
 }
@@ -69,4 +70,14 @@ test("a reload during an outage of the API does not spare the grace period after
   expect(await rig.runtime.incidents.of("gpu-02")).toBeUndefined();
   await rig.clock.sleep(30_000);
   expect(await rig.runtime.incidents.of("gpu-02")).toMatchObject({ state: "open" });
+});
+
+test("repeated reloads do not keep an idle machine awake", async () => {
+  const names = ["recovery", "power", "scaling"];
+  const site = await startSite({ machines: ["idle"], watch: names });
+  const reload = reloader(site, { functions: site.runtime.specs }, names);
+  for (let count = 0; count < 3; count += 1) await site.clock.sleep(180_000).then(reload);
+  expect(site.on()).toEqual(["idle"]);
+  await site.clock.sleep(240_000);
+  expect(site.on()).toEqual([]);
 });

@@ -75,6 +75,15 @@ test("many machines that are sick for one cause wait, also ten minutes longer, a
   expect([done().off, done(third)]).toEqual([1, nothing]);
 });
 
+test("a machine that has been sick for long does not block the repair of another", async () => {
+  const { box, done, pass, rig } = await startSite({ repair: "power-cycle" }, [{ name: "w-02" }, "w-03"]);
+  rig.world.machine("w-02").sickness.begin("hung-runtime");
+  await pass(12);
+  box.sickness.begin("hung-runtime");
+  await rig.until("it is repaired", () => done().off === 1, 15 * minutes);
+  expect(await rig.runtime.attention.all()).not.toContainEqual(expect.objectContaining({ id: "held/sick-storm" }));
+});
+
 test.each(["observe", "ask"] as const)("with trust %s nothing is done", async (trust) => {
   const { box, done, pass, runs } = await startSite({ repair: "reboot", trust });
   box.sickness.begin("hung-runtime");
