@@ -112,6 +112,8 @@ async function unreadyPath({ controller, event, functions }: RecoveryPath, runti
   // Another instance may still detect a loss.
   const broken = controllerHealth(runtime).find((health) => health.name === controller && isBroken(health));
   if (broken) return { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
+  const unstable = controller === "recovery" ? whyApiIsUnstable(runtime) : undefined;
+  if (unstable !== undefined) return { state: "blocked", key: "cluster-unstable", reason: unstable };
   if (functions.length === 0) return { state: "blocked", key: "no-function", reason: `no function restarts a machine after ${event}` };
   return (await Promise.all(functions.map(({ id }) => unreadyFunction(id, runtime)))).find((one) => one !== undefined);
 }
@@ -173,9 +175,7 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   }
   if (ports.cluster.absent)
     return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
-  if (!nodes) return { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
-  const unstable = whyApiIsUnstable(runtime);
-  return unstable === undefined ? undefined : { state: "blocked", key: "cluster-unstable", reason: unstable };
+  return nodes ? undefined : { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
 }
 
 const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>

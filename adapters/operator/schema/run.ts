@@ -32,7 +32,9 @@ export const runResult = z.string().exactOptional().describe("what a successful 
 
 export const switched = component<Switched>()(
   "Switched",
-  z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp, function: z.string().exactOptional() }).describe("the power state that a run observed after changing it"),
+  z
+    .strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp, function: z.string().exactOptional() })
+    .describe("the power state that a run observed after changing it"),
 );
 
 /** The fields of a run's end that say how its function behaved. */
