@@ -47,10 +47,7 @@ export function failureTime({ incident, renewal, switchedAt, unknownSince }: Fai
  * The largest set of failures that happened together: the longest chain without a gap of more than `windowMs`, and all failures whose time
  * is unknown. Failures are compared only with each other, so a mass failure does not end by growing old.
  */
-export function lostTogether<Failure extends { readonly at: number | undefined }>(
-  failures: readonly Failure[],
-  windowMs: number,
-): Failure[] {
+function lostTogether<Failure extends { readonly at: number | undefined }>(failures: readonly Failure[], windowMs: number): Failure[] {
   const times = failures.flatMap(({ at }) => (at === undefined || Number.isNaN(at) ? [] : at)).toSorted((a, b) => a - b);
   let longest = { from: 0, to: 0, count: 0 };
   let chain = longest;
