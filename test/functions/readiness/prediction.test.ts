@@ -102,16 +102,20 @@ test("a parked upgrade blocks the recovery of its machine, as predicted", async 
 });
 
 test.for([
-  [2, { state: "blocked", code: "storm", class: "wait" }, 0],
-  [8, { state: "recover" }, 1],
-])("beside a lost machine among %i workers, a machine's own failure counts towards a mass failure", async ([workers, readiness, cuts]) => {
-  const names = ["cp-1", "cp-2", "cp-3", ...Array.from({ length: workers }, (_, index) => `w-${index + 1}`)];
-  const { box, cli, json, pass, world } = await startSite({ names });
-  await cli("trust w-2 observe");
-  world.machine("w-2").hang();
-  await pass(15);
-  expect((await json("why w-1")).readiness).toMatchObject(readiness);
-  box.hang();
-  await pass(10);
-  expect(box.did.off).toBe(cuts);
-});
+  [2, 5, { state: "blocked", code: "storm", class: "wait" }, 0],
+  [2, 15, { state: "recover" }, 1],
+  [8, 15, { state: "recover" }, 1],
+])(
+  "among %i workers, %i minutes after a loss, the prediction knows whether the next is a mass failure",
+  async ([workers, minutes, readiness, cuts]) => {
+    const names = ["cp-1", "cp-2", "cp-3", ...Array.from({ length: workers }, (_, index) => `w-${index + 1}`)];
+    const { box, cli, json, pass, world } = await startSite({ names });
+    await cli("trust w-2 observe");
+    world.machine("w-2").hang();
+    await pass(minutes);
+    expect((await json("why w-1")).readiness).toMatchObject(readiness);
+    box.hang();
+    await pass(10);
+    expect(box.did.off).toBe(cuts);
+  },
+);
