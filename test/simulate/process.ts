@@ -24,9 +24,11 @@ import {
   type EventStore,
   type FunctionSpec,
   type Guard,
+  handOverTimers,
   type Incoming,
   type RuntimeLog,
   type Stop,
+  type TimerOwner,
   type Worker,
   withinOr,
 } from "#events";
@@ -247,6 +249,8 @@ export async function startProcess(options: {
   };
 
   let workers = 0;
+  /** The runtime whose timers a reload continues. */
+  let previous: TimerOwner | undefined;
   const serve = async (config: Config): Promise<Serving> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
@@ -267,6 +271,8 @@ export async function startProcess(options: {
       },
       functions: sabotage.functions?.(functions) ?? functions,
     });
+    if (previous) handOverTimers(previous, worker.runtime);
+    previous = worker.runtime;
     const guards = worker.runtime.guards as Guard[];
     guards.splice(0, guards.length, ...(sabotage.guards?.([...guards]) ?? guards));
     await worker.start();
