@@ -1,10 +1,12 @@
 import type { Obligation, RunStatus } from "./journal.ts";
+import { type Life, type LifeReading, nextLife } from "./life.ts";
 import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
 import type { ActVerb } from "./runtime/permit.ts";
 import { builtinEvents } from "./shadowing.ts";
 import { type EventStore, encodeToken } from "./store.ts";
+import type { Dated } from "./uptime.ts";
 
 /** A machine's desired power, and what earlier runs have left on the machine. */
 export interface LedgerEntry extends DesiredPower {
@@ -51,6 +53,8 @@ export interface LedgerEntry extends DesiredPower {
     /** Set once the machine has been on again, whoever started it. Earlier releases did not write this. */
     readonly over?: true;
   };
+  /** What was read of the machine during its last loss, and when it last started. */
+  readonly life?: Life;
   /** An act with an unknown outcome. The next run on the machine waits `settleMs` before it does anything, an urgent order `inFlightMs`. */
   readonly unsettled?: { readonly run: string; readonly verb: ActVerb; readonly settleMs: number; readonly inFlightMs?: number };
 }
@@ -91,6 +95,12 @@ export function endCut(entry: LedgerEntry, seenAt = Number.POSITIVE_INFINITY): L
 export function switchedOffBy(entry: LedgerEntry, offSinceMs: number): LedgerEntry["cut"] {
   const cut = standingCut(entry);
   return cut && Math.abs(offSinceMs - Date.parse(cut.at)) < seenLateMs ? cut : undefined;
+}
+
+/** Applies a reading of a lost machine. Returns the same entry if the reading shows nothing new. */
+export function withLife(entry: LedgerEntry, reading: LifeReading, now: Dated): LedgerEntry {
+  const life = nextLife(entry.life, reading, now);
+  return life === entry.life ? entry : { ...entry, life };
 }
 
 export function createLedger(store: EventStore): Ledger {

@@ -132,7 +132,9 @@ export {
   standingCut,
   standingOrderCode,
   switchedOffBy,
+  withLife,
 } from "./ledger.ts";
+export { type Life, type LifeMark, mayBeBooting, startTexts } from "./life.ts";
 export type { LocalProblem } from "./local-problems.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, mapInSlices, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
@@ -249,6 +251,7 @@ export { defineTimers, handOverTimers, type TimerOwner } from "./timers.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
 export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { isUnlisted, unlistedName } from "./unlisted.ts";
+export { type Dated, momentOf } from "./uptime.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
 export { abridged, counted, listed, plural } from "./words.ts";
 export { withWriteHealth } from "./write-health.ts";

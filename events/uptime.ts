@@ -23,7 +23,7 @@ export function uptimeOf(clock: Clock): Uptime {
 }
 
 /** A moment on both clocks. Records of earlier releases have only the wall clock. */
-interface Dated {
+export interface Dated {
   readonly at: number;
   readonly uptime?: Uptime;
 }
@@ -34,8 +34,11 @@ function jumpBetween(from: Dated, to: Dated): number {
   return Math.abs(jumpMs) < minJumpMs ? 0 : jumpMs;
 }
 
+/** The present moment. */
+export const momentOf = (clock: Clock): Dated => ({ at: clock.now(), uptime: uptimeOf(clock) });
+
 /** How far the wall clock was set forward since a moment: negative if it was set back, and 0 if the moment is of another boot. */
-export const jumpSince = (from: Dated, clock: Clock): number => jumpBetween(from, { at: clock.now(), uptime: uptimeOf(clock) });
+export const jumpSince = (from: Dated, clock: Clock): number => jumpBetween(from, momentOf(clock));
 
 /** The milliseconds between two moments, without the jumps of the wall clock. */
 export const elapsedBetween = (from: Dated, to: Dated): number => to.at - from.at - jumpBetween(from, to);

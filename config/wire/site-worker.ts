@@ -114,7 +114,7 @@ export function createSiteWorker(
     shed: createShed(store, now),
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now, clock }),
-    history: createHistory(store, now),
+    history: createHistory(store, now, clock),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
     baselines: createBaselines({ store, clock, ports: { ...world, inventory } }),
     gpuRepairs: createGpuRepairs(store),

@@ -149,6 +149,11 @@ export interface Guard {
   atGate?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
   /** The guard is asked again while its question is open. The question ends when the guard allows or refuses the act. */
   readonly withdrawsQuestions?: boolean;
+  /**
+   * For an act that this guard may hold back later: a test that is repeated while any guard's question about the act is open. The question
+   * is withdrawn when the test returns true, and the act is judged again.
+   */
+  interrupts?(intent: ActIntent): ((signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Why the machine's present boot may take longer than usual. Meanwhile `step.until` does not time out in a run that has acted on it. */
   delaysBoot?(machine: string): Promise<string | undefined>;
   /** Whether the machine has booted in the last `ms`, whoever caused that, and whether it is back. `undefined` if nothing shows a boot. */

@@ -18,6 +18,7 @@ import {
   worstVerdict,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { whyBooting } from "../probes/life.ts";
 import { restoresQuorum } from "../rules/acts.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
@@ -28,9 +29,18 @@ import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 const retryMs = 5 * 60_000;
 
 /** Why a silent machine gets no new proposal. */
-type Note = Pick<MemberState, "recoveredBy"> & { readonly note: string };
+type Note = Pick<MemberState, "awaits" | "recoveredBy"> & { readonly note: string };
 
 const recovering = (run: string): Note => ({ note: `run ${run} is recovering it`, recoveredBy: run });
+const asking = (run: string): Note => ({ note: `its power cycle needs your approval: lightsout approve ${run}`, awaits: "approval" });
+
+/** Replaces the last note, and all that belongs to it. */
+const withNote = (state: MemberState, note: Note | string): MemberState => ({
+  ...state,
+  awaits: undefined,
+  recoveredBy: undefined,
+  ...(typeof note === "string" ? { note } : note),
+});
 
 type Proposed = { machine: string; bootId: string | null; daemonSets: string[]; questions: string[]; covers: string[] };
 
@@ -60,10 +70,18 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     if (!proposal) return undefined;
     const summary = await runs.get(proposal.run, "cluster");
     const end = (await ports.childRuns.ended(proposal.run, childStepOf(machine), controlPlaneLost)) ?? (summary && outcomeOfRun(summary));
-    if (summary?.status === "asking") return `its power cycle needs your approval: lightsout approve ${proposal.run}`;
+    if (summary?.status === "asking") return asking(proposal.run);
     if (end?.status === "parked" || (summary && !end)) return recovering(proposal.run);
     if (end && isEndedByPerson({ ...end, status: end.status })) return `an operator stopped its recovery (run ${proposal.run})`;
     return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
+  };
+
+  /** The note for a machine while it, or another silent one, is in its grace period. */
+  const noteOfWait = async (machine: string, state: MemberState): Promise<Note> => {
+    const [booting, last] = await Promise.all([whyBooting(machine, ports), noteOfProposal(machine, state)]);
+    const open = typeof last === "object" ? last : undefined;
+    const note = open ?? { note: "Lightsout is waiting for the grace period", awaits: "grace" };
+    return booting === undefined ? note : { ...note, note: booting };
   };
 
   /** The run that has the machine and would keep it, such as an upgrade that reboots it. */
@@ -100,14 +118,14 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     }
     // One approval is to name all machines that failed together.
     if (silent.some(({ state }) => !state.hasLasted)) {
-      for (const { machine, state } of silent) members[machine] = { note: "Lightsout is waiting for the grace period", ...state };
+      for (const { machine, state } of silent) members[machine] = withNote(state, await noteOfWait(machine, state));
       return { ...outage, members };
     }
     const machines: Proposed[] = [];
     for (const { machine, state } of silent) {
       const asked = await judge(machine, state, child);
       if (!Array.isArray(asked)) {
-        members[machine] = { ...state, ...(typeof asked === "string" ? { note: asked, recoveredBy: undefined } : asked) };
+        members[machine] = withNote(state, asked);
         continue;
       }
       const { bootId = null, daemonSets = [] } = (await lastNodeRecord.get(store, machine)) ?? {};
@@ -120,8 +138,9 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     const id = stableId("quorum-lost", outage.since, outage.proposals);
     await bus.publish(quorumLost, { machines }, { id, source });
     const proposal = { run: runIdOf(site, parent.id, source, id), at: clock.now() };
+    const note = (machines.some(({ questions }) => questions.length > 0) ? asking : recovering)(proposal.run);
     for (const { machine, state } of silent.filter((one) => machines.some(({ machine }) => machine === one.machine)))
-      members[machine] = { ...state, proposal, ...recovering(proposal.run) };
+      members[machine] = withNote({ ...state, proposal }, note);
     return { ...outage, members, proposals: outage.proposals + 1 };
   };
 }

@@ -16,7 +16,8 @@ import {
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { askQuorum } from "../probes/quorum.ts";
+import { noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
+import { askMs, askQuorum } from "../probes/quorum.ts";
 import { canWorkersWitness } from "../probes/worker-witness.ts";
 import { quorumLoss } from "./etcd-problems.ts";
 import { createProposer } from "./proposals.ts";
@@ -111,12 +112,26 @@ export function quorumLossController(
   const save = async (outage: ApiOutage): Promise<void> =>
     void (await apiOutageRecord.change(store, (stored) => (isSameJson(stored ?? null, outage) ? undefined : outage)));
 
+  const isBooting = async (machine: string, signal: AbortSignal): Promise<boolean> => {
+    await noteLifeWithoutApi(machine, ports, signal);
+    return (await whyBooting(machine, ports)) !== undefined;
+  };
+
   const followOutage = async (signal: AbortSignal): Promise<void> => {
-    const seen = await askQuorum(ports, signal);
+    // Only this probe decides that the API is down, so it gives a slow API time.
+    const seen = await askQuorum(ports, clock, askMs);
+    signal.throwIfAborted();
     if (seen.apiAnswers) return endOutage();
     const before = (await apiOutageRecord.get(store)) ?? { since: clock.now(), proposals: 0, members: {} };
     const members: Record<string, MemberState> = {};
     for (const member of seen.members) members[member.machine] = await stateOf(member, before.members[member.machine]);
+    // The record names the loss to which a start belongs.
+    if (Object.keys(before.members).length === 0) await save({ ...before, members });
+    await Promise.all(
+      Object.entries(members).map(async ([machine, state]) => {
+        if (state.is === "silent" && (await isBooting(machine, signal))) members[machine] = { ...state, hasLasted: false };
+      }),
+    );
     // The guards read the record.
     await save({ ...before, members });
     await save(await propose({ ...before, members }));

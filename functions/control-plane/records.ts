@@ -52,7 +52,7 @@ export const lastNodeRecord = machineRecord<LastNode>("seen", "control-plane-nod
 /** One control plane while the API is down. */
 export interface MemberState {
   readonly is: MemberSeen["is"];
-  /** It has been silent for its grace period, or has answered for long enough to join etcd. */
+  /** It has been silent for its grace period, also since its last start, or has answered for long enough to join etcd. */
   readonly hasLasted: boolean;
   /** Lightsout was not watching when it was last healthy. */
   readonly wasUnwatched?: boolean;
@@ -60,6 +60,8 @@ export interface MemberState {
   readonly note?: string;
   /** The run that is recovering it, and needs nothing from a person. */
   readonly recoveredBy?: string | undefined;
+  /** What must happen before its recovery can begin, if nothing else is in the way. */
+  readonly awaits?: "grace" | "approval" | undefined;
   /** The last `quorum-lost` run that was started for this silence, and when. */
   readonly proposal?: { readonly run: string; readonly at: number };
 }

@@ -2,20 +2,27 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { type Build, talosRecord } from "#adapters/os/port.ts";
 import {
   builtinTypeOf,
+  type Clock,
   clusterSeen,
   createBus,
   createIncidents,
   createLedger,
   createRuns,
+  type Dated,
   driftFound,
   driftGone,
   type EventStore,
   hasActed,
   type LedgerEntry,
+  type Life,
+  type LifeMark,
+  momentOf,
   present,
   readJournal,
   upgradeRolledBack,
+  withLife,
 } from "#events";
+import { apiOutageRecord } from "../control-plane/records.ts";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type Comparison, storeDrift } from "../firmware/drift-records.ts";
@@ -53,6 +60,14 @@ export interface History {
   eventAgo(position: number): Promise<number | undefined>;
   /** The last outage of the cluster's API that began after this event position. `until` is absent until an instance reports its end. */
   lastApiOutage(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
+  /** The same for the last outage since the machine's open incident began. */
+  apiOutageDuringLoss(machine: string): ReturnType<History["lastApiOutage"]>;
+  /** What a lost machine has done during its present loss; `undefined` if nothing is recorded. */
+  life(machine: string): Promise<Life | undefined>;
+  /** Records a reading of a lost machine, if it shows something new. `graceMs` is the machine's grace period. */
+  noteLife(machine: string, mark: LifeMark, graceMs: number): Promise<Life | undefined>;
+  /** Like `now`, with the monotonic clock, so that a jump of the wall clock changes no interval. */
+  moment(): Dated;
   /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
   now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
@@ -87,11 +102,29 @@ export type Drift = {
   readonly onlyVersions?: boolean | undefined;
 };
 
-export function createHistory(store: EventStore, now: () => number): History {
+/** @param clock without it, moments have only the wall clock */
+export function createHistory(store: EventStore, now: () => number, clock?: Clock): History {
   const bus = createBus(store, [upgradeRolledBack, driftFound, driftGone, clusterSeen]);
   const ledger = createLedger(store);
   const incidents = createIncidents(store);
   const runs = createRuns(store);
+  const moment = (): Dated => (clock ? momentOf(clock) : { at: now() });
+  const lastApiOutage: History["lastApiOutage"] = async (position) => {
+    let last: { since: number; until?: number } | undefined;
+    for (const { event, received } of await bus.since(clusterSeen, "cluster", position)) {
+      const isOpen = last !== undefined && last.until === undefined;
+      if (last && isOpen && event.data.reachable) last.until = received;
+      if (!isOpen && !event.data.reachable) last = { since: received };
+    }
+    return last;
+  };
+  /** All writers name a loss in this way, so that no writer resets the record of another. */
+  const lossOf = async (machine: string): Promise<string | undefined> => {
+    const known = await incidents.of(machine);
+    if (known?.state === "open") return known.id;
+    const outage = await apiOutageRecord.get(store);
+    return outage?.members[machine] && `api-outage-${outage.since}`;
+  };
   return {
     evidence: createEvidence(store),
     started: async (machine) => (await ledger.of(machine)).anew,
@@ -113,15 +146,20 @@ export function createHistory(store: EventStore, now: () => number): History {
       const [record] = Number.isFinite(position) ? await store.log.read("events", ">", { after: position - 1, limit: 1 }) : [];
       return record?.seq === position ? now() - record.time : undefined;
     },
-    async lastApiOutage(position) {
-      let last: { since: number; until?: number } | undefined;
-      for (const { event, received } of await bus.since(clusterSeen, "cluster", position)) {
-        const isOpen = last !== undefined && last.until === undefined;
-        if (last && isOpen && event.data.reachable) last.until = received;
-        if (!isOpen && !event.data.reachable) last = { since: received };
-      }
-      return last;
+    lastApiOutage,
+    async apiOutageDuringLoss(machine) {
+      const known = await incidents.of(machine);
+      return known?.state === "open" ? await lastApiOutage(known.position ?? 0) : undefined;
     },
+    async life(machine) {
+      const { life } = await ledger.of(machine);
+      return life && (life.loss === undefined || life.loss === (await lossOf(machine))) ? life : undefined;
+    },
+    async noteLife(machine, mark, graceMs) {
+      const loss = await lossOf(machine);
+      return (await ledger.change(machine, (entry) => withLife(entry, { loss, mark, graceMs }, moment()))).life;
+    },
+    moment,
     now,
     async loss(machine) {
       const known = await incidents.of(machine);

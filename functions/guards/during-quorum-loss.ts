@@ -5,7 +5,7 @@ import { restoresQuorum } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard } from "../rules/verdict.ts";
 
 /** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
-const replaced: readonly string[] = ["lost", "maintenance", "storm", "repeat", "burst", "quorum"];
+const replaced: readonly string[] = ["maintenance", "storm", "repeat", "burst", "quorum"];
 
 /** Adapts a guard for the recovery without quorum: it is skipped, or its question counts as answered by the approval for all machines. */
 export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports, "childRuns">): BuiltinGuard {

@@ -1,11 +1,12 @@
 import { type ActIntent, type EventStore, type Incident, type Runs, readJournal, switchesOff } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
+import { noteLife, noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
 import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
 import { isStale } from "../recovery/rules/evidence.ts";
-import { isOrderedRecovery, recovers } from "../rules/acts.ts";
+import { isOrderedRecovery, recovers, restoresQuorum } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";
-import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 /**
  * Why a recovery that nobody ordered must not begin: a person has ended the recovery of this loss. Another program may report the machine
@@ -32,22 +33,49 @@ export const createJustFound =
     return found?.is === "lost" ? found : undefined;
   };
 
+/** The acts up to the first cut of a recovery that no person has requested. They wait for a machine that may be booting. */
+function leadsToCut(intent: ActIntent): boolean {
+  const { hasCut, observed, verb } = intent;
+  return recovers(intent) && !isOrderedRecovery(intent) && !hasCut && !observed.isNeedless && (verb === "cordon" || switchesOff(verb));
+}
+
 /** At the gate every guard must answer within a second. */
 const gateMs = 700;
 
 /**
  * Fences only a machine that is still unresponsive, and that Lightsout itself saw healthy and then failing. The recovery is refused if the
  * Node is Ready again, and waits if the machine shows a sign of life or has no open incident. Asks for approval if the machine failed while
- * Lightsout was not watching.
+ * Lightsout was not watching. A machine that starts again gets a new grace period, also while the Kubernetes API is down, and any
+ * approval request for its power cycle is withdrawn. The fifth start in a row no longer delays the recovery.
  */
 export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
   justFound: (intent: ActIntent) => Promise<LossEvidence | undefined>,
 ): BuiltinGuard {
+  const unlessBooting = async (intent: ActIntent): Promise<Answer | undefined> => {
+    const why = leadsToCut(intent) ? await whyBooting(intent.machine, ports) : undefined;
+    return why === undefined ? undefined : wait(why);
+  };
+  const notBooting = allow("nothing shows that it is booting");
   return {
     name: "lost",
+    interrupts(intent) {
+      if (!leadsToCut(intent)) return undefined;
+      const { machine } = intent;
+      return async (signal) => {
+        if (restoresQuorum(intent)) await noteLifeWithoutApi(machine, ports, signal);
+        else await noteLife(machine, await confirmLost(machine, ports, signal, true), ports, signal);
+        return (await whyBooting(machine, ports)) !== undefined;
+      };
+    },
     async check(intent) {
+      const recordsLife = leadsToCut(intent) && !intent.planned;
+      // Without the API, the guard `quorum-loss` judges whether the machine is lost.
+      if (restoresQuorum(intent)) {
+        if (recordsLife) await noteLifeWithoutApi(intent.machine, ports);
+        return (await unlessBooting(intent)) ?? notBooting;
+      }
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this action does not require an unresponsive machine");
       if (!isOrderedRecovery(intent) && isOnTrial(await ports.restrictions.trials.of(intent.machine), ports.history.now()))
@@ -58,22 +86,29 @@ export function lostGuard(
       const known = intent.first || intent.observed.is === "done" ? await justFound(intent) : undefined;
       const node = known && (await ports.cluster.node(intent.machine));
       const reported = known && !(open && isStale(node, loss)) ? findingOfNode(node, open) : undefined;
-      const { is, why } = reported ?? known ?? (await confirmLost(intent.machine, ports, undefined, open));
+      const found = reported ?? known ?? (await confirmLost(intent.machine, ports, undefined, open));
+      if (recordsLife && !known) await noteLife(intent.machine, found, ports);
+      const { is, why } = found;
       if (is === "returned") return refuse(`${why}: there is nothing to recover`);
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
       // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.
       if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
+      const booting = await unlessBooting(intent);
+      if (booting) return booting;
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
       if (isOrderedRecovery(intent)) return allow(why);
       if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
       if (open) return allow(why);
       return wait(`${why}, but Lightsout has not detected the failure itself yet. It fences only machines that it has seen healthy`);
     },
-    /** Checks again whether the machine has come back: a slow BMC can delay the other guards by many seconds. */
-    async atGate({ machine, verb, ...intent }) {
+    /** Checks again whether the machine has started or come back: a slow BMC can delay the other guards by many seconds. */
+    async atGate(intent) {
+      const { machine, verb } = intent;
       if (!recovers(intent) || !switchesOff(verb)) return allow("this action does not require an unresponsive machine");
-      const ended = endedBy(await incident(machine), { machine, ...intent });
+      const booting = await unlessBooting(intent);
+      if (booting || restoresQuorum(intent)) return booting ?? notBooting;
+      const ended = endedBy(await incident(machine), intent);
       if (ended !== undefined) return wait(ended);
       const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);
       return node && node.ready !== "unknown" ? wait(`Node ${node.name} has come back`) : allow("its Node has not come back");

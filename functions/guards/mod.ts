@@ -1,5 +1,5 @@
-import { type Clock, cached, createStorms, type GuardSources, powerRecord } from "#events";
-import { lastNodeRecord } from "../control-plane/records.ts";
+import { type Clock, cached, createStorms, DeviceError, type GuardSources, powerRecord } from "#events";
+import { apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
 import type { Ports } from "../define.ts";
 import { readBoots } from "../fleet/boots.ts";
 import { drillLapsed } from "../fleet/drills.ts";
@@ -59,6 +59,14 @@ function waitedForOnce<Answer>(ask: (machine: string) => Promise<Answer>, clock:
   };
 }
 
+/** Fails at once, as the API would after its timeout, while the machine is a control plane that is recorded as silent without the API. */
+async function failIfApiIsDown(machine: string, { inventory }: Ports, { store }: GuardSources["runtime"]): Promise<void> {
+  const outage = inventory.machine(machine).role === "control-plane" ? await apiOutageRecord.get(store) : undefined;
+  if (outage?.members[machine]?.is !== "silent") return;
+  const about = { target: machine, operation: "read its Node", effect: "none" } as const;
+  throw new DeviceError("LO_CLUSTER_UNREACHABLE", about, "the Kubernetes API is not responding, nor is this control plane");
+}
+
 /**
  * All guards, in the order in which people see them: if several give the same answer, the run shows the reason of the first. Every guard is
  * asked before every act; the guards that reserve something are asked last.
@@ -75,7 +83,9 @@ export function createGuards(
   const { runtime, runs, ports } = options;
   const { settings, incidents, reservations, clock } = runtime;
   const now = () => clock.now();
-  const node = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
+  const askCluster = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
+  // Without an answer, each guard uses what was last seen, or makes the run wait.
+  const node = (machine: string) => failIfApiIsDown(machine, ports, runtime).then(() => askCluster(machine));
   const incident = (machine: string) => incidents.of(machine);
   const sources = { ...runtime, inventory: ports.inventory };
   const { hasQuiet, watts } = ports.policy;

@@ -12,7 +12,6 @@ import {
   outcomeOfRun,
   readJournal,
   switchesOn,
-  withinOr,
 } from "#events";
 import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
 import { memberWitness, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
@@ -20,7 +19,7 @@ import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { askMember, askQuorum, askWorkers } from "../probes/quorum.ts";
+import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../probes/quorum.ts";
 import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
 import { restoresQuorum } from "../rules/acts.ts";
 import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
@@ -84,18 +83,6 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     return hindrance && wait(hindrance.why);
   };
 
-  /** What confirms the outage, and the workers that contradict it. */
-  const findWitness = async (
-    seen: QuorumSeen,
-    restarts: readonly Restart[],
-  ): Promise<{ witness: string | undefined; withApi: string[] }> => {
-    const restarted = restarts.map(({ machine }) => machine);
-    if (seen.members.some(({ is }) => is === "answering")) return { witness: memberWitness(seen, restarted), withApi: [] };
-    const { withApi, withoutApi } = await askWorkers(ports);
-    const isConfirmed = withApi.length === 0 && withoutApi.length > 0;
-    return { witness: isConfirmed ? `${listed(withoutApi)} cannot reach the API either` : undefined, withApi };
-  };
-
   const judge = async (intent: ActIntent): Promise<Answer> => {
     const { machine } = intent;
     const [outage, node, all] = await Promise.all([apiOutageRecord.get(store), lastNodeRecord.get(store, machine), readRestarts(intent)]);
@@ -104,9 +91,11 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (objected?.says === "refuse") return objected;
     const isOff = !objected && (await ports.power.of(machine).state()).state === "off";
     // Read last, because a BMC may be slow.
-    const seen = await askQuorum(ports);
+    const mayNeedWorkers = !objected && !Object.values(outage?.members ?? {}).some(({ is }) => is === "answering");
+    const [seen, workers] = await Promise.all([askQuorum(ports, clock), mayNeedWorkers ? askWorkers(ports, clock) : noWorkers]);
     const needless = whyNeedless(machine, seen);
-    if (needless !== undefined) return refuse(`${needless}, so Lightsout does not power-cycle it now`);
+    // The act finds the same at its next observation, and ends the run without a failure.
+    if (needless !== undefined) return wait(`${needless}, so Lightsout does not power-cycle it now`);
     if (objected) return objected;
     const member = seen.members.find((one) => one.machine === machine);
     if (member?.is !== "silent") return wait(withoutAddress.why);
@@ -120,7 +109,9 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (marks.length > 0 && clock.now() - outage.since < maintenanceMs)
       return wait(`${maintenance}. Lightsout asks for approval if this lasts for ${maintenanceMs / 60_000} minutes`);
 
-    const { withApi, witness } = await findWitness(seen, restarts);
+    const hasMember = seen.members.some(({ is }) => is === "answering");
+    const restarted = restarts.map((restart) => restart.machine);
+    const witness = hasMember ? memberWitness(seen, restarted) : workerWitness(workers);
     const doubts: Doubts = {};
     for (const { machine: other } of restarts.filter((restart) => !isAnswering(restart.machine, seen)))
       doubts[`after ${other}`] = `${other} was power-cycled, and still does not respond`;
@@ -128,9 +119,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (isOff) doubts.off = `${machine} is off and would be powered on, but somebody may be working on it`;
     if (member.refusesConnections) doubts.refuses = `${machine} refuses connections, so its kernel may still run`;
     if (!node || state.wasUnwatched) doubts.unwatched = `Lightsout was not watching when ${machine} went down`;
-    if (witness === undefined) doubts.unconfirmed = unconfirmed;
-    if (withApi.length > 0)
-      doubts.contradicted = `${listed(withApi)} can still reach an API server. Check the route first: a power cycle could stop a healthy cluster`;
+    if (witness === undefined) doubts.unconfirmed = whyUnconfirmed(hasMember ? noWorkers : workers);
     if (ports.policy.quorumLoss !== "power-cycle")
       doubts.setting = witness === undefined ? "" : `The outage is confirmed: ${witness}. You are asked because guards.quorumLoss is ask`;
     const about = Object.keys(doubts);
@@ -144,6 +133,8 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     reserves: true,
     withdrawsQuestions: true,
     concerns,
+    interrupts: (intent) =>
+      concerns(intent) ? async (signal) => whyNeedless(intent.machine, await askQuorum(ports, signal)) !== undefined : undefined,
     preview: async (intent) => (concerns(intent) ? judge(intent) : other),
     has: async ({ run }) => (await reservations.uses(slotName)).some((use) => use.run === run),
     giveBack: ({ run }) => slot.giveBack(run),
@@ -166,18 +157,25 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     /** The BMC's login may have taken many seconds. A machine that runs answers at once. */
     async atGate(intent) {
       if (!concerns(intent)) return other;
-      const asked = controlPlanesOf(ports).map((name) =>
-        withinOr(clock, gateMs, askMember(name, ports, AbortSignal.timeout(gateMs)), undefined),
-      );
-      const members = (await Promise.all(asked)).filter((member) => member !== undefined);
+      const members = await Promise.all(controlPlanesOf(ports).map((name) => askMember(name, ports, clock, gateMs)));
       const needless = whyNeedless(intent.machine, { members, apiAnswers: false });
       return needless === undefined ? allow("it is still silent") : wait(needless);
     },
   };
 }
 
-const unconfirmed =
-  "No etcd member and no worker confirms the outage, so the control planes may be healthy, and only Lightsout's route to them may have failed";
+const noWorkers: WorkersSeen = { withApi: [], withoutApi: [] };
+
+/** Only a failed connection is evidence. If another worker can connect, the network may be split, so the workers confirm nothing. */
+const workerWitness = ({ withApi, withoutApi }: WorkersSeen): string | undefined =>
+  withoutApi.length > 0 && withApi.length === 0 ? `${listed(withoutApi)} cannot reach the API either` : undefined;
+
+function whyUnconfirmed({ withApi, withoutApi }: WorkersSeen): string {
+  const fact = withoutApi.length > 0 ? "The workers disagree about the outage" : "No etcd member and no worker confirms the outage";
+  const doubt = `${fact}, so the control planes may be healthy, and only Lightsout's route to them may have failed`;
+  if (withApi.length === 0) return doubt;
+  return `${doubt}. ${listed(withApi)} can open a TCP connection to the API's address, but a load balancer accepts that even if no API server runs`;
+}
 
 const isAnswering = (name: string, { members }: QuorumSeen): boolean =>
   members.some(({ is, machine }) => machine === name && is === "answering");

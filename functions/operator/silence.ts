@@ -1,5 +1,5 @@
 import type { Silence, Why } from "#adapters/operator/port.ts";
-import { humanDuration, milliseconds, readJournal } from "#events";
+import { humanDuration, milliseconds, readJournal, startTexts } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
 import { readGrace } from "../recovery/grace.ts";
 import { chanceToReturn, lastFinding } from "../rules/journals.ts";
@@ -24,11 +24,23 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
 }
 
 /** The wait in a sentence, unless something else will keep Lightsout from acting after it. */
-export function silenceText({ frozen, holds, machine, now, silence, trustInForce }: Omit<Why, "answer">): string | undefined {
+export function silenceText({
+  frozen,
+  holds,
+  incident,
+  ledger,
+  machine,
+  now,
+  silence,
+  trustInForce,
+}: Omit<Why, "answer">): string | undefined {
   if (!silence || frozen !== undefined || holds.length > 0) return undefined;
   const between = (from: string, to: string) => humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
   const does = trustInForce === "auto" ? "recovers it" : trustInForce === "ask" ? "asks to recover it" : "shows what it would do";
-  const waits = `It has not responded for ${between(silence.since, now)}, and may be restarting`;
+  const started = incident && ledger.life?.loss === incident.id ? ledger.life.started : undefined;
+  const waits = started
+    ? `It ${startTexts[started.sign]} ${between(new Date(started.at).toISOString(), now)} ago, and may be booting`
+    : `It has not responded for ${between(silence.since, now)}, and may be restarting`;
   const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
   return `${waits}. ${then}${trustInForce === "observe" ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }

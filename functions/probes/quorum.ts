@@ -1,35 +1,40 @@
-import { LightsoutError, withTimeout } from "#events";
+import { type Clock, ifAnswered, raceAbort, withDeadline, withTimeout } from "#events";
 import type { MemberSeen, QuorumSeen } from "../control-plane/rules/quorum-loss.ts";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf } from "./etcd-picture.ts";
 
 export type QuorumPorts = Pick<Ports, "inventory" | "cluster" | "os" | "talos" | "etcd">;
 
-/** Longer than it takes to find a machine silent. */
-const askMs = 8000;
-/** How many workers are asked whether they reach the API. */
-const mostWorkers = 12;
+/** What measures time limits: the signal of a step, or outside a step the runtime's clock. */
+type Timer = AbortSignal | Clock;
 
-/** The answer, or `undefined` if the device gives none. Any other error is a bug and is thrown. */
-async function ifAnswered<Value>(ask: () => Promise<Value> | undefined, signal: AbortSignal): Promise<Value | undefined> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof LightsoutError || signal.aborted) return undefined;
-    throw error;
-  }
+/** Longer than it takes to find a machine silent. */
+export const askMs = 8000;
+/** As long as it takes to find a machine silent. An API or an etcd member that works responds sooner. */
+const briefMs = 3000;
+/** How many workers are asked whether they reach the API, and how long they may take. */
+const mostWorkers = 12;
+const workerMs = 5000;
+
+/** The answer, or `undefined` if the device gives none in time. */
+function answerWithin<Value>(timer: Timer, ms: number, ask: (signal: AbortSignal) => Promise<Value>): Promise<Value | undefined> {
+  if (!(timer instanceof AbortSignal)) return ifAnswered(() => withDeadline(timer, ms, ask));
+  const soon = withTimeout(timer, ms);
+  return ifAnswered(() => raceAbort(ask(soon), soon), soon);
 }
 
-/** Asks one control plane for signs of life, and its etcd member for the leader. */
-export async function askMember(machine: string, ports: QuorumPorts, signal: AbortSignal): Promise<MemberSeen> {
-  const [signs = [], status] = await Promise.all([
-    ifAnswered(() => ports.os.signsOfLife(machine, signal), signal),
-    ifAnswered(() => (canAskEtcd(ports) ? etcdOf(ports).of(machine).status(signal) : undefined), signal),
+/** Asks one control plane for signs of life, and its etcd member for the leader. Only a machine that responds is waited for. */
+export async function askMember(machine: string, ports: QuorumPorts, timer: Timer, ms = askMs): Promise<MemberSeen> {
+  const asked = answerWithin(timer, ms, async (signal) => (canAskEtcd(ports) ? etcdOf(ports).of(machine).status(signal) : undefined));
+  const [signs = [], promptStatus] = await Promise.all([
+    answerWithin(timer, ms, (signal) => ports.os.signsOfLife(machine, signal)),
+    answerWithin(timer, briefMs, () => asked),
   ]);
-  const answers = status !== undefined || signs.some(({ answered }) => answered);
+  const isAlive = signs.some(({ answered }) => answered);
+  const status = isAlive ? await asked : promptStatus;
   return {
     machine,
-    is: answers ? "answering" : signs.length > 0 ? "silent" : "unknown",
+    is: isAlive || status !== undefined ? "answering" : signs.length > 0 ? "silent" : "unknown",
     refusesConnections: signs.some(({ refused }) => refused),
     hasLeader: status?.leader !== undefined,
     // A learner has no vote, and may be cut off from a healthy majority without anyone noticing.
@@ -37,24 +42,29 @@ export async function askMember(machine: string, ports: QuorumPorts, signal: Abo
   };
 }
 
-/** Asks all control planes and the API at once. Reading a Node needs etcd's quorum, whereas an open watch can outlast it. */
-export async function askQuorum(ports: QuorumPorts, signal?: AbortSignal): Promise<QuorumSeen> {
-  const soon = withTimeout(signal, askMs);
+/**
+ * Asks all control planes and the API at once. Reading a Node needs etcd's quorum, whereas an open watch can outlast it.
+ *
+ * @param apiMs how long the API may take. The default suits an outage that is already known, and adds nothing to the time of the probe
+ */
+export async function askQuorum(ports: QuorumPorts, timer: Timer, apiMs = briefMs): Promise<QuorumSeen> {
   const names = controlPlanesOf(ports);
   const [members, apiAnswers = false] = await Promise.all([
-    Promise.all(names.map((name) => askMember(name, ports, soon))),
-    ifAnswered(() => ports.cluster.node(names[0] ?? "", soon).then(() => true), soon),
+    Promise.all(names.map((name) => askMember(name, ports, timer))),
+    answerWithin(timer, apiMs, (signal) => ports.cluster.node(names[0] ?? "", signal).then(() => true)),
   ]);
-  signal?.throwIfAborted();
+  if (timer instanceof AbortSignal) timer.throwIfAborted();
   return { members, apiAnswers };
 }
 
-/** Asks a sample of the workers whether they reach an API server. Those that cannot tell are in neither list. */
-export async function askWorkers({ inventory, talos }: QuorumPorts): Promise<Record<"withApi" | "withoutApi", string[]>> {
-  const soon = withTimeout(undefined, askMs);
+/** What the KubePrism of some workers reports. `withApi` proves only a TCP connection, which a load balancer accepts without an API. */
+export type WorkersSeen = Record<"withApi" | "withoutApi", string[]>;
+
+/** Asks a sample of the workers whether they can connect to the API. Those that cannot tell are in neither list. */
+export async function askWorkers({ inventory, talos }: QuorumPorts, timer: Timer): Promise<WorkersSeen> {
   const workers = talos.absent ? [] : inventory.machines().filter(({ role }) => role === "worker");
   const sample = workers.filter((_, index) => index % Math.ceil(workers.length / mostWorkers) === 0).map(({ name }) => name);
-  const answers = await Promise.all(sample.map((name) => ifAnswered(() => talos.of(name).reachesApi(soon), soon)));
+  const answers = await Promise.all(sample.map((name) => answerWithin(timer, workerMs, (signal) => talos.of(name).reachesApi(signal))));
   const saying = (answer: boolean): string[] => sample.filter((_, index) => answers[index] === answer);
   return { withApi: saying(true), withoutApi: saying(false) };
 }

@@ -8,7 +8,7 @@ import { askWorkers } from "./quorum.ts";
  * even without a backend. So the cluster's endpoint must be an address that goes down with the control planes.
  */
 export async function canWorkersWitness(ports: Ports, signal: AbortSignal): Promise<boolean> {
-  const [worker] = (await askWorkers(ports)).withApi;
+  const [worker] = (await askWorkers(ports, signal)).withApi;
   if (worker === undefined) return false;
   const talos = ports.talos.of(worker);
   const [endpoint, members = []] = await Promise.all([

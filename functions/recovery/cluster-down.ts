@@ -1,5 +1,6 @@
 import {
   createSeenHealthy,
+  dayMs,
   type LedgerEntry,
   lightsout,
   listed,
@@ -24,7 +25,9 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
     ...(unattended === undefined ? withoutHands : problem),
     machines,
     // The grace period has shown that this is no short interruption.
-    ...(silent.some(([, { hasLasted }]) => hasLasted) && { afterMs: 0 }),
+    ...(silent.some(([, { awaits, hasLasted }]) => hasLasted && awaits !== "grace") && { afterMs: 0 }),
+    // The approval request is the entry for this outage while it is open. An entry that is already listed stays.
+    ...(silent.every(([, { awaits }]) => awaits === "approval") && { afterMs: dayMs }),
     what: `The Kubernetes API is not responding, nor ${plural(machines.length, "is the control plane", "are the control planes")} ${listed(machines)}`,
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
     commands: [

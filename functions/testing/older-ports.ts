@@ -22,7 +22,7 @@ function complete(ports: Partial<PublicPorts>): never {
   const { history, restrictions, talos } = ports;
   return {
     ...ports,
-    history: history && withMissing(history, { eventAgo: nothing }),
+    history: history && withMissing(history, { eventAgo: nothing, life: nothing, noteLife: nothing, apiOutageDuringLoss: nothing }),
     restrictions: withMissing(restrictions, { trials: { of: nothing }, recordCheck: nothing, quarantineForCheck: nothing }),
     talos: talos && completeTalos(talos),
   } as never;

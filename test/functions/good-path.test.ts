@@ -19,7 +19,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   expect(await rig.lines(run)).toMatchInlineSnapshot(`
     [
       "started node-lost for gpu-02",
-      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true,"silence":{"at":1767225660000,"lease":"renewal 0"}}",
+      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true}",
       "waiting "give it a chance to return"",
       "done "give it a chance to return"",
       "waiting "nothing on it answers"",
@@ -78,6 +78,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   expect(box.did).toEqual({ ...untouched, on: 1, off: 1, cordon: 1, uncordon: 1, taint: 1, untaint: 1 });
   expect(await rig.runtime.ledger.of("gpu-02")).toEqual({
     switched: { to: "on", at: expect.any(String), function: "node-lost" },
+    life: expect.objectContaining({ starts: 0 }),
     machine: "gpu-02",
     turn: run,
     anew: { run, function: "node-lost", position: expect.any(Number), ended: expect.any(Number) },

@@ -31,6 +31,32 @@ const desiredPower = component<DesiredPower>()(
     .describe("the desired power state of a machine; `before` is restored if the run for `event` does nothing"),
 );
 
+const life = z
+  .strictObject({
+    loss: text.describe("the incident or the outage of the Kubernetes API"),
+    mark: z
+      .strictObject({
+        lease: text,
+        power: z.enum(["on", "off", "silent"]).exactOptional(),
+        lastReset: text,
+        apiOutage: z.number().exactOptional().describe("when the last long outage of the Kubernetes API began; 0 if there was none"),
+        signs: z.enum(["alive", "refusing", "none"]).exactOptional(),
+        signalMoved: z.boolean().exactOptional(),
+      })
+      .describe("the last readings"),
+    started: z
+      .strictObject({
+        at: z.number(),
+        uptime: z.strictObject({ boot: z.string(), ms: z.number() }).exactOptional(),
+        sign: z.enum(["power", "bmc", "last-reset", "lease", "api-outage", "activity"]),
+      })
+      .exactOptional()
+      .describe("the last sign of a start, which restarts the grace period"),
+    starts: z.int().describe("how many starts have followed each other closely; the fifth indicates a boot loop"),
+    graceMs: z.number(),
+  })
+  .describe("what the machine did while it was last unresponsive; times are Unix time in milliseconds");
+
 export const ledgerEntry = component<LedgerEntry>()(
   "LedgerEntry",
   z
@@ -79,6 +105,7 @@ export const ledgerEntry = component<LedgerEntry>()(
         })
         .exactOptional()
         .describe("the last run that ended with the machine powered off"),
+      life: life.exactOptional(),
       switched: switched.exactOptional(),
       unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number(), inFlightMs: z.number().exactOptional() }).exactOptional(),
     })

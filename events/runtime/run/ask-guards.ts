@@ -3,10 +3,11 @@ import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interr
 import type { Entry, Verdict } from "../../journal.ts";
 import { approvals, countRestarts, hasCut, isAttempt } from "../../journal-queries.ts";
 import { standingOrderCode } from "../../ledger.ts";
+import { ifAnswered } from "../../readings.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Act, ActIntent, Guard, Observation } from "../function.ts";
+import type { Act, ActIntent, Approval, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
 import { endIfRestarted } from "./restarted.ts";
@@ -132,8 +133,7 @@ export async function judge(
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
-    const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
-    const needless = asker && (async () => ["allow", "refuse"].includes((await asker.check(intent)).says));
+    const needless = withdrawalOf(runtime.guards, held.guard, intent);
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, needless, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: ${denialText(answer)}`);
     return undefined;
@@ -147,6 +147,18 @@ export async function judge(
   context.show({ status: "waiting", reason, guard, behind, step, nextWake: runtime.clock.now() + pause });
   await control.wait(pause);
   return undefined;
+}
+
+/** The test that withdraws a guard's open question; `undefined` if only an answer ends it. */
+function withdrawalOf(guards: readonly Guard[], asker: string, intent: ActIntent): Approval["needless"] {
+  const tests = guards.flatMap((guard) => guard.interrupts?.(intent) ?? []);
+  const own = guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === asker);
+  if (own) tests.push(async () => ["allow", "refuse"].includes((await own.check(intent)).says));
+  if (tests.length === 0) return undefined;
+  return async (signal) => {
+    for (const test of tests) if (await ifAnswered(() => test(signal))) return true;
+    return false;
+  };
 }
 
 /**

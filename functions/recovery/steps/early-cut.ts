@@ -1,71 +1,63 @@
 import { type Act, GateClosedError, type Observation, RefusedError, type Step } from "#events";
 import { prefixed } from "../../fragments/steps.ts";
+import { noteMark } from "../../probes/life.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
-import { unseenLife } from "./unseen-life.ts";
 
-const revoked = (why: string): Observation => ({
+const revoked: Observation = {
   is: "done",
   code: "evidence-gone",
-  seen: `nothing was sent, because ${why}`,
+  seen: "nothing was sent, because the evidence for an early power-off no longer holds",
   isNeedless: true,
-});
-
-/** A machine that has had this many more grace periods keeps failing, and another one would not help. */
-const maxWaits = 3;
+};
 
 /**
- * The same steps, but the machine gets a whole patience again before a cut if it may have begun to boot: because it may have run while a
- * guard or a person delayed the cut, or because a new reading of its BMC no longer justifies a cut before the end of its patience.
+ * The same steps, but a cut before the end of the grace period needs a new reading of the BMC that still justifies it. Otherwise the
+ * machine gets its whole grace period.
  */
 export function whileEvidenceHolds(
   machine: string,
-  { early, incident, patientUntil, silence }: Loss & { readonly incident: string | undefined },
+  { early, incident, patientUntil }: Loss & { readonly incident: string | undefined },
   step: Step,
   ports: Parameters<typeof verifyLoss>[3],
-  waits = 0,
 ): Step {
-  if (waits >= maxWaits) return step;
+  if (early === undefined) return step;
   const { history } = ports;
   const mayCut = async (signal: AbortSignal): Promise<boolean> => {
-    // It was off, so somebody has just switched it on.
-    if (early === "off") return false;
     const suspect = history.evidence.suspects.get(machine);
-    const verdict = await suspect?.recheck(signal);
-    return verdict === "hung" || verdict === "restarting" || (history.now() >= patientUntil && !suspect?.hasRestarted());
+    // A machine that was off needs a cut only if somebody has switched it on since.
+    const verdict = early === "off" ? undefined : await suspect?.recheck(signal);
+    if (verdict === "hung" || verdict === "restarting") return true;
+    if (history.now() < patientUntil) return false;
+    // Once a start is recorded, the guard `lost` decides at the gate whether its grace period is over.
+    return (early !== "off" && !suspect?.hasRestarted()) || (await noteMark(machine, {}, ports))?.started !== undefined;
   };
-  let hasCut = false;
+  let isDecided = false;
   return {
     ...step,
     async act(name, cut, options) {
-      if (hasCut || (cut.verb !== "force-off" && cut.verb !== "mains-off")) return await step.act(name, cut, options);
-      const isEarly = early !== undefined && cut.verb === "force-off";
+      if (isDecided || cut.verb !== "force-off") return await step.act(name, cut, options);
       let isRevoked = false;
       const checked: Act = {
         ...cut,
         async before(signal) {
           const now = await (cut.before ?? cut.observe)(signal);
-          if (now.is !== "not-done") return now;
-          if (isRevoked) return revoked("the evidence for an early power-off no longer holds");
-          const why = await unseenLife(machine, silence, step.self, ports, signal);
-          return why === undefined ? now : revoked(why);
+          return now.is === "not-done" && isRevoked ? revoked : now;
         },
         async perform(permit) {
-          isRevoked = isEarly;
-          if (isEarly && !(await mayCut(permit.signal))) throw new GateClosedError(machine, cut.verb, "it may have started booting");
+          // The cut stays revoked if the reading fails.
+          isRevoked = true;
+          if (!(await mayCut(permit.signal))) throw new GateClosedError(machine, cut.verb, "it may have started booting");
           isRevoked = false;
           return await cut.perform(permit);
         },
       };
-      let outcome = await step.act(name, checked, options);
-      if (outcome.code === "evidence-gone") {
-        const again = prefixed(step, isEarly ? `instead of an early ${name}: ` : `wait again before ${name}: `);
-        const loss = await verifyLoss(machine, incident, again, ports, true);
-        if (loss === "returned") throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
-        outcome = await whileEvidenceHolds(machine, { ...loss, incident }, again, ports, waits + 1).act(name, cut, options);
-      }
-      // The other outlets belong to the same cut.
-      hasCut = outcome.result === "done";
-      return outcome;
+      const outcome = await step.act(name, checked, options);
+      if (outcome.code !== "evidence-gone") return outcome;
+      isDecided = true;
+      const again = prefixed(step, `instead of an early ${name}: `);
+      if ((await verifyLoss(machine, incident, again, ports, true)) === "returned")
+        throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
+      return await again.act(name, cut, options);
     },
   };
 }

@@ -44,8 +44,7 @@ describe("by default", () => {
     hang(site, "cp-1");
     await site.pass(10);
     expect(cuts(site)).toEqual([0]);
-    expect(await outage(site)).toMatchObject({ machines: ["cp-1"], why: expect.stringContaining("needs your approval") });
-    expect((await site.status()).problems).toContainEqual(expect.objectContaining({ kind: "question", severity: "urgent" }));
+    expect((await site.status()).problems).toMatchObject([{ kind: "question", severity: "urgent" }]);
     const message = site.phones.of("kim").find(({ text }) => text.includes("Power-cycle it?"));
     expect(message?.text).toMatch(/cp-1 does not respond.*w-1.*w-2 cannot reach the API either/);
     await site.phones.press("kim", message, "Approve");
@@ -95,6 +94,16 @@ describe("by default", () => {
     expect([commands, hands]).toEqual([[`lightsout show ${run}`, "lightsout doctor"], undefined]);
     await site.pass(10);
     expect((await site.cli("report")).out).toMatch(/cp-1 +unknown +Lightsout +stopped responding/);
+  });
+
+  test("an outage that is listed before the question stays listed, and points to the approval", async () => {
+    const site = await startSite({ names: one });
+    await site.cli("hold cp-1 --reason disks");
+    hang(site, "cp-1");
+    await site.pass(4);
+    await site.cli("release cp-1");
+    await site.pass(1);
+    expect(await outage(site)).toMatchObject({ machines: ["cp-1"], why: expect.stringContaining("needs your approval") });
   });
 
   test("if you decline, nothing is cut and you are not asked again", async () => {
@@ -180,7 +189,7 @@ describe("with guards.quorumLoss: power-cycle", () => {
     hang(site, "cp-1");
   };
   test.each([
-    ["only Lightsout's route has failed", unroute, /only Lightsout's route.*can still reach an API server/],
+    ["only Lightsout's route has failed", unroute, /only Lightsout's route.*can open a TCP connection/],
     ["no worker has KubePrism", withoutKubePrism, /no worker confirms/],
     ["it is off", (site) => site.world.machine("cp-1").press("off"), /somebody may be working on it/],
   ])("asks if %s", async (_, fail, reason) => {

@@ -151,6 +151,33 @@ test("somebody else's power-off proves nothing, and the drill asks before it pow
   expect([await site.agreed(run), cuts(site), (await stored(site))?.forceOff]).toEqual(["ok", 0, undefined]);
 });
 
+test("a Node that someone uncordons before the forced power-off is cordoned and drained again", async () => {
+  const site = await startFed({});
+  const { of } = site.ports.power;
+  const run = await drill(site);
+  await site.answer(run, true);
+  const isAtCut = async () => (await site.journal(run)).some((entry) => "step" in entry && entry.step.startsWith("forced cycle: "));
+  const { cluster } = site.ports;
+  const { node } = cluster;
+  let wasUncordoned = false;
+  cluster.node = async (...given) => {
+    if (!wasUncordoned && (await isAtCut())) {
+      wasUncordoned = true;
+      site.box.node.unschedulable = false;
+    }
+    return node(...given);
+  };
+  const cordonedAtCut: boolean[] = [];
+  site.ports.power.of = (...given) => ({
+    ...of(...given),
+    off(permit, how) {
+      if (how === "hard") cordonedAtCut.push(site.box.node.unschedulable);
+      return of(...given).off(permit, how);
+    },
+  });
+  expect([await site.agreed(run), wasUncordoned, cordonedAtCut]).toEqual(["ok", true, [true]]);
+});
+
 test.each([
   ["", "", 1],
   ["--no-force-off", "", 0],

@@ -4,6 +4,7 @@ import drill from "#functions/drill.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
+import { createFalseOffs } from "#functions/recovery/false-offs.ts";
 import { serves } from "../mains-site.ts";
 import { fastSite, name } from "./fast-site.ts";
 
@@ -67,6 +68,21 @@ test("until then, its next Off frees no volume", async () => {
   box.bmc.reads = off;
   await partition(420);
   expect([box.did.cordon, box.did.taint]).toEqual([1, 0]);
+});
+
+test("the lease of a boot between two Off readings disproves nothing", async () => {
+  const { box, pass, rig } = await fastSite({ post: 15, isDrilled: false, watch: false });
+  const { compare } = createFalseOffs(rig.runtime, rig.ports);
+  const { signal } = new AbortController();
+  box.press("off");
+  for (const _ of [1, 2]) expect(await pass(15).then(() => compare(name, signal))).toBe(true);
+  box.press("on");
+  await pass(60);
+  box.press("off");
+  expect([await pass(1).then(() => compare(name, signal)), isDistrusted(await powerRecord.get(rig.runtime.store, name))]).toEqual([
+    false,
+    false,
+  ]);
 });
 
 test("a drill makes it trusted", async () => {

@@ -26,7 +26,13 @@ export async function startsSite(path: Path, { asks = path === "quorum, asked", 
   box.host.bootMs = 100_000;
   const bmc = { resets: 0 };
   const { of } = rig.ports.power;
-  rig.ports.power.of = (...given) => ({ ...of(...given), lastReset: () => of(...given).lastReset().then(() => String(bmc.resets)) });
+  rig.ports.power.of = (...given) => ({
+    ...of(...given),
+    lastReset: () =>
+      of(...given)
+        .lastReset()
+        .then(() => String(bmc.resets)),
+  });
   const pass = (seconds: number) => rig.clock.sleep(seconds * 1000);
   const questions = async () => (await rig.worker.runs.open()).filter(({ status }) => status === "asking");
   await pass(130);

@@ -71,17 +71,17 @@ async function verdictOf(path: Path, start: string, wait: string): Promise<strin
 
 // The columns are the waits. Without the API, there is no lease to read and no end of its outage.
 test.each<[Path, string, ...(string | null)[]]>([
-  ["node-lost", "change to On", "spared", "cut", "cut", "spared"],
-  ["node-lost", "new lastReset", "spared", "cut", "cut", "cut"],
+  ["node-lost", "change to On", "spared", "spared", "spared", "spared"],
+  ["node-lost", "new lastReset", "spared", "spared", "spared", "spared"],
   ["node-lost", "new lease", "spared", "spared", "spared", "spared"],
   ["node-lost", "end of an API outage", "spared", "spared", "spared", "spared"],
-  ["node-lost", "BMC silent, then back", "spared", "cut", "cut", "cut"],
-  ["quorum, unasked", "change to On", "cut", "cut", null, "cut"],
-  ["quorum, unasked", "new lastReset", "cut", "cut", null, "cut"],
-  ["quorum, unasked", "BMC silent, then back", "cut", "cut", null, "cut"],
-  ["quorum, asked", "change to On", "cut", "cut", "cut", "cut"],
-  ["quorum, asked", "new lastReset", "cut", "cut", "cut", "cut"],
-  ["quorum, asked", "BMC silent, then back", "cut", "cut", "cut", "cut"],
+  ["node-lost", "BMC silent, then back", "spared", "spared", "spared", "spared"],
+  ["quorum, unasked", "change to On", "spared", "spared", null, "spared"],
+  ["quorum, unasked", "new lastReset", "spared", "spared", null, "spared"],
+  ["quorum, unasked", "BMC silent, then back", "spared", "spared", null, "spared"],
+  ["quorum, asked", "change to On", "spared", "spared", "spared", "spared"],
+  ["quorum, asked", "new lastReset", "spared", "spared", "spared", "spared"],
+  ["quorum, asked", "BMC silent, then back", "spared", "spared", "spared", "spared"],
 ])("%s, %s: grace period %s, freeze %s, approval %s, busy BMC %s", async (path, start, ...expected) => {
   const found = [];
   for (const [column, wait] of Object.keys(waits).entries()) found.push(expected[column] && (await verdictOf(path, start, wait)));

@@ -1,0 +1,79 @@
+// Every path that may cut a lost machine records what it reads of it here, and asks here whether the machine may be booting.
+import { ifAnswered, type Life, type LifeMark, mayBeBooting, milliseconds, startTexts } from "#events";
+import type { Ports } from "../define.ts";
+import type { LossEvidence } from "./lost.ts";
+
+export type LifePorts = Pick<Ports, "cluster" | "history" | "inventory" | "power">;
+
+/** A shorter outage hides less than the pause between two probes does. */
+const blindMs = 30_000;
+
+async function graceMsOf(machine: string, { inventory }: LifePorts): Promise<number> {
+  await inventory.learnPatience?.(machine);
+  return milliseconds(inventory.patience(machine));
+}
+
+/** `undefined` if the BMC does not respond. */
+async function readBmc(machine: string, { power }: LifePorts, signal?: AbortSignal): Promise<LifeMark | undefined> {
+  const status = await ifAnswered(() => power.of(machine).state(signal));
+  if (!status) return undefined;
+  const state = status.seems ?? status.state;
+  const lastReset = await ifAnswered(async () => {
+    const bmc = power.of(machine);
+    return (await bmc.capabilities(signal)).has("last-reset") ? await bmc.lastReset(signal) : undefined;
+  });
+  return { ...(state !== "unknown" && { power: state }), ...(lastReset !== undefined && { lastReset }) };
+}
+
+/** A machine can return and fail again between two probes, or while the API is down. */
+async function readCluster(machine: string, { cluster, history }: LifePorts, signal?: AbortSignal): Promise<LifeMark> {
+  const node = await ifAnswered(() => cluster.node(machine, signal));
+  if (node?.ready !== "unknown") return {};
+  const outage = await history.apiOutageDuringLoss(machine);
+  // The instance that has reported an outage may be dead, so an outage without an end counts too.
+  const isLong = outage !== undefined && (outage.until ?? history.now()) - outage.since >= blindMs;
+  return { apiOutage: isLong ? outage.since : 0, ...(node.leaseRenewed !== undefined && { lease: node.leaseRenewed }) };
+}
+
+/** Records the given values of a lost machine, and whether its boot signal has moved. */
+export async function noteMark(machine: string, mark: LifeMark, ports: LifePorts): Promise<Life | undefined> {
+  const signalMoved = ports.history.evidence.suspects.get(machine)?.hasRestarted();
+  return await ports.history.noteLife(
+    machine,
+    { ...mark, ...(signalMoved !== undefined && { signalMoved }) },
+    await graceMsOf(machine, ports),
+  );
+}
+
+/** Records what a probe has just found, with the BMC's and the cluster's readings. Records nothing of a machine that is not lost. */
+export async function noteLife(machine: string, found: LossEvidence, ports: LifePorts, signal?: AbortSignal): Promise<void> {
+  const { early, is, isReachable } = found;
+  if (is === "returned" || (is === "alive" && !(await ports.history.loss(machine)))) return;
+  const signs = is === "alive" ? "alive" : isReachable ? "refusing" : "none";
+  // Evidence for an early cut comes from readings that are seconds old, and more readings would delay the failover.
+  const known = early ? (early === "off" ? "off" : "on") : is === "silent" ? "silent" : undefined;
+  const [bmc, cluster] = await Promise.all([
+    known ? ({ power: known } as const) : readBmc(machine, ports, signal),
+    readCluster(machine, ports, signal),
+  ]);
+  await noteMark(machine, { ...bmc, ...cluster, signs }, ports);
+}
+
+/** Records what the BMC of a silent control plane reports while the Kubernetes API is down. */
+export async function noteLifeWithoutApi(machine: string, ports: LifePorts, signal?: AbortSignal): Promise<void> {
+  const bmc = await readBmc(machine, ports, signal);
+  // A reading that was cancelled says nothing about the BMC.
+  if (!signal?.aborted) await noteMark(machine, bmc ?? { power: "silent" }, ports);
+}
+
+/** Why a lost machine must not be cut yet, and until when; `undefined` if no recent start is recorded. Reads only the store. */
+export async function whyBooting(machine: string, ports: LifePorts): Promise<string | undefined> {
+  const { history } = ports;
+  const life = await history.life(machine);
+  // The site has chosen to interrupt this boot.
+  if (!life?.started || history.evidence.suspects.get(machine)?.verdict() === "restarting") return undefined;
+  const until = mayBeBooting(life, await graceMsOf(machine, ports), history.moment());
+  if (until === undefined) return undefined;
+  const time = new Date(Math.ceil(until / 1000) * 1000).toISOString();
+  return `it ${startTexts[life.started.sign]}, so Lightsout waits until ${time} for it to boot`;
+}
