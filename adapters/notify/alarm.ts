@@ -35,11 +35,12 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
   const isUrgent = fresh.some((problem) => problem.isUrgent);
   // While the last alarm is unanswered, a less urgent problem only edits the message. For `groupingMs`, so does an equally urgent one.
   const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
-  const isMoreOfTheSame = isUnanswered && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
+  const isUnseen = isUnanswered || (state === "open" && alarm.isUnseen === true);
+  const isMoreOfTheSame = isUnseen && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
   if (fresh.length === 0 || isLessUrgent || isMoreOfTheSame) return { alarm, known };
   const count = alarm.count + 1;
   const first = isEscalating ? alarm.first : count;
-  return { known, alarm: { count, first, at: now, ...(alarm.answered && !isUrgent && { answered: true }) } };
+  return { known, alarm: { count, first, at: now, ...(alarm.answered && !isUrgent && { answered: true, isUnseen: true }) } };
 }
 
 /** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */

@@ -1,7 +1,7 @@
 import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
 import { freeze, hold } from "./commands.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
-import { type AskedQuestion, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
+import { type AskedQuestion, answeredAlarm, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
 import { withResponses } from "./transitions.ts";
 
 /** An edit can arrive between a person's reading and pressing. So a button that has changed approves nothing for this long. */
@@ -28,7 +28,7 @@ export async function press(nonce: string, caller: Caller, context: NotifierCont
   const responses = "questions" in offer.action ? [] : [{ note, answersAll: false, knows: [] }];
   await matters.change(matter.id, (stored) => ({
     ...withResponses(stored, responses),
-    ...(responses.length > 0 && stored.alarm.count === matter.alarm.count && { alarm: { ...stored.alarm, answered: true } }),
+    ...(responses.length > 0 && stored.alarm.count === matter.alarm.count && { alarm: answeredAlarm(stored.alarm) }),
     offers: stored.offers.map((one) => (one.nonce === nonce ? { ...one, usedBy: caller.name } : one)),
   }));
   return reply;

@@ -52,7 +52,12 @@ export interface Alarm {
   readonly at: number;
   /** A person has responded, so nobody else is woken. */
   readonly answered?: true;
+  /** That response was to an earlier alarm, so the person may not have seen this one. */
+  readonly isUnseen?: true;
 }
+
+/** The alarm after a person has responded to it. */
+export const answeredAlarm = ({ at, count, first }: Alarm): Alarm => ({ count, first, at, answered: true });
 
 export type AskedQuestion = Pick<Question, "run" | "step" | "nonce" | "digest" | "until">;
 
