@@ -93,6 +93,8 @@ const maxRetryMs = 60_000;
 /** Shorter than a round's limit, because the attention list waits for the answer. */
 const problemsLimitMinutes = 1;
 
+const firstStandbyMs = 1000;
+
 /** The interval, doubled after the second and the third failure in a row. */
 const backoffMs = ({ everyMs, retryMs }: Controller, failures: number): number =>
   retryMs ?? Math.min(maxRetryMs, everyMs * 2 ** Math.min(failures - 1, 2));
@@ -114,13 +116,16 @@ export function runController(runtime: ControllerRuntime, controller: Controller
   const hooks = createHooks(runtime, controller, context);
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, control.signal).catch(() => undefined);
   const started = controller.watch ? context.track(roundKey, hooks.watch) : undefined;
+  const createdAt = clock.mono();
   let failures = 0;
 
   /** Returns the pause until the next round. */
   const reconcile = async (attempt: Attempt): Promise<number> => {
     if (!hooks.isWatching()) await hooks.watch();
     const mayRun = controller.runsOn !== "leader" || (await hooks.checkLeadership());
-    if (!mayRun || attempt.signal.aborted) return controller.everyMs;
+    // After a reload, the previous instance leads for a moment longer. So a new controller checks again soon, and then less often.
+    if (!mayRun) return Math.min(controller.everyMs, Math.max(firstStandbyMs, clock.mono() - createdAt));
+    if (attempt.signal.aborted) return controller.everyMs;
     const began = clock.mono();
     const nextMs = await controller.reconcile(roundOf(context, attempt, clock));
     return nextMs ?? (controller.isJittered ? jittered(controller.everyMs)(clock.mono() - began) : controller.everyMs);

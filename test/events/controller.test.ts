@@ -103,6 +103,15 @@ test("a subscription that fails is retried, and wakes the controller once it wor
   expect([attempts, rounds]).toEqual([3, 2]);
 });
 
+test("a new controller takes over soon after the previous leader has gone, not after its interval", async () => {
+  const { pass, state, store } = start({ runsOn: "leader", everyMs: 60 * minutes });
+  await pass(0.05);
+  expect(state()).toBe("standby");
+  await store.kv.put("leases", "m", {}, 0);
+  await pass(0.1);
+  expect(state()).toBe("ok");
+});
+
 test("only the leader reconciles, and it keeps its role while the store is down", async () => {
   const calls: string[] = [];
   const { pass, state, store } = start({

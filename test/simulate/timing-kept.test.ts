@@ -3,7 +3,7 @@ import { lasting } from "./exception-histories.ts";
 import { happening } from "./kept.ts";
 import { simulate } from "./simulation.ts";
 
-// Each history is a short form of the defect that its seed has found with `--days 0.02`.
+// Each history is a short form of the defect that its seed has found.
 
 const day = 86_400;
 
@@ -28,6 +28,16 @@ test.for([
   [
     "each reload restarts failure detection",
     lasting(2, [], { seed: 6_000_121, timing: true, settled: { happenings: [], machine: "worker-3", reloads: true } }),
+  ],
+  [
+    "each reload delays the recovery of the only control plane",
+    lasting(2, [], {
+      seed: 6_700_023,
+      timing: true,
+      oneControlPlane: true,
+      quorumLoss: true,
+      settled: { happenings: [], machine: "cp-1", reloads: true },
+    }),
   ],
   [
     "machines that boot after a power-on count as a mass failure",
