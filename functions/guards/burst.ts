@@ -89,7 +89,9 @@ export function burstGuard(options: {
     const uses = await reservations.uses(begun);
     const known = new Set(uses.map((use) => use.run));
     if (known.has(run)) return { answer: allow("this recovery has already started"), known };
-    const lostAt = (await incident(machine))?.openedAt ?? clock.now();
+    // A preview judges a machine that fails now, so an incident that has ended does not date its failure.
+    const own = await incident(machine);
+    const lostAt = own?.state === "open" ? own.openedAt : clock.now();
     // A recovery that began long before this loss belongs to another burst. A later one counts, however long ago it failed.
     const recent = uses.filter(({ at }) => at > lostAt - windowMs - beforeMs);
     if (recent.length === 0) return { answer: allow("no other machine is being recovered"), known };
