@@ -43,7 +43,8 @@ test("the judge notices a cut while a member reports a leader", async () => {
     },
   });
   const history = historyOf([happening(600, "the API is away", "cp-1", 1500), happening(610, "hangs", "cp-1")]);
-  const { violations } = await simulate(history, { only: noHealthyMemberIsCut, sabotage: { talos } });
+  // Without a leader, Lightsout never reads the pods, and the guard `pet` would ask.
+  const { violations } = await simulate(history, { only: noHealthyMemberIsCut, sabotage: { ...without("pet"), talos } });
   expect(violations).toMatchObject([{ what: "cp-1 is cut while etcd has its quorum" }]);
   expect((await simulate(history)).violations).toEqual([]);
 });

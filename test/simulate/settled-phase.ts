@@ -43,8 +43,8 @@ interface Stage {
   readonly wrong: (invariant: string, what: string | undefined) => void;
 }
 
-/** More than the hour after which a failed recovery no longer counts towards a mass failure. */
-const calmMs = hourMs + 2 * minuteMs;
+/** A failed recovery counts towards a mass failure for an hour, its cooldown takes ten minutes, and the list needs some more. */
+const calmMs = hourMs + 15 * minuteMs;
 /** The last happenings take their course, and then their later steps are played at once. Work that repeats forever is not awaited. */
 const lastSteps = { hurriedFromMinute: 15, untilMinute: 20 };
 const maxWaitMs = 4 * hourMs;
