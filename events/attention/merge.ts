@@ -34,10 +34,20 @@ export function mergeProblems({ diagnoses, pending, plain, site, ...input }: Mer
   const due = input.due.filter((problem) => !isSymptom(problem));
   const refused = Map.groupBy(input.refused, ({ key }) => key);
   const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
+  const withAskedMachines = machinesOfQuestions([...input.due, ...pending]);
   const uncovered = uncoveredProblems(diagnoses, { due, pending, plain });
   return {
-    reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(problem, diagnoses))])),
+    reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(withAskedMachines(problem), diagnoses))])),
     diagnosed: uncovered.filter((problem) => !isSymptom(problem)).map(advise),
+  };
+}
+
+/** Returns a function that adds to a question the machines of the problems that it asks about. */
+function machinesOfQuestions(problems: readonly Problem[]): (problem: Problem) => Problem {
+  const byRun = Map.groupBy(problems, ({ askedBy }) => askedBy);
+  return (problem) => {
+    const asked = problem.kind === "question" && problem.run !== undefined ? byRun.get(problem.run) : undefined;
+    return asked ? { ...problem, machines: [...new Set([problem, ...asked].flatMap(({ machines }) => machines))] } : problem;
   };
 }
 

@@ -35,6 +35,8 @@ export interface Problem extends Advice {
   readonly why?: string;
   /** The run that waits for an answer. */
   readonly run?: string;
+  /** The run whose approval request is about this problem. The request's entry names this problem's machines too. */
+  readonly askedBy?: string;
   /** ISO 8601. Default: when it was first listed. */
   readonly since?: string;
   /** How long it must last without a break before it is listed. Default 0. */

@@ -29,7 +29,7 @@ import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 const retryMs = 5 * 60_000;
 
 /** Why a silent machine gets no new proposal. */
-type Note = Pick<MemberState, "awaits" | "recoveredBy"> & { readonly note: string };
+type Note = Pick<MemberState, "awaits" | "isBooting" | "recoveredBy"> & { readonly note: string };
 
 const recovering = (run: string): Note => ({ note: `run ${run} is recovering it`, recoveredBy: run });
 const asking = (run: string): Note => ({ note: `its power cycle needs your approval: lightsout approve ${run}`, awaits: "approval" });
@@ -38,6 +38,7 @@ const asking = (run: string): Note => ({ note: `its power cycle needs your appro
 const withNote = (state: MemberState, note: Note | string): MemberState => ({
   ...state,
   awaits: undefined,
+  isBooting: undefined,
   recoveredBy: undefined,
   ...(typeof note === "string" ? { note } : note),
 });
@@ -81,7 +82,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     const [booting, last] = await Promise.all([whyBooting(machine, ports), noteOfProposal(machine, state)]);
     const open = typeof last === "object" ? last : undefined;
     const note = open ?? { note: "Lightsout is waiting for the grace period", awaits: "grace" };
-    return booting === undefined ? note : { ...note, note: booting };
+    return booting === undefined ? note : { ...note, note: booting, isBooting: true };
   };
 
   /** The run that has the machine and would keep it, such as an upgrade that reboots it. */

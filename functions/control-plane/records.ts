@@ -60,6 +60,8 @@ export interface MemberState {
   readonly note?: string;
   /** The run that is recovering it, and needs nothing from a person. */
   readonly recoveredBy?: string | undefined;
+  /** It has started again, and is in the grace period that follows. */
+  readonly isBooting?: true | undefined;
   /** What must happen before its recovery can begin, if nothing else is in the way. */
   readonly awaits?: "grace" | "approval" | undefined;
   /** The last `quorum-lost` run that was started for this silence, and when. */

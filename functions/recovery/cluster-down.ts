@@ -18,12 +18,14 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
   const machines = silent.map(([machine]) => machine);
   if (machines.length === 0) return problem;
   const runs = new Set(silent.flatMap(([, { recoveredBy }]) => recoveredBy ?? []));
-  // A forced power cycle would interrupt the boot of a machine that is being recovered.
-  const [unattended] = silent.find(([, { recoveredBy }]) => recoveredBy === undefined) ?? [];
+  // A forced power cycle would interrupt the boot of a machine that has started, or is being recovered.
+  const [unattended] = silent.find(([, { isBooting, recoveredBy }]) => recoveredBy === undefined && !isBooting) ?? [];
+  const askedBy = silent.find(([, { awaits }]) => awaits === "approval")?.[1].proposal?.run;
   const { hands: _, ...withoutHands } = problem;
   return {
     ...(unattended === undefined ? withoutHands : problem),
     machines,
+    ...(askedBy !== undefined && { askedBy }),
     // The grace period has shown that this is no short interruption.
     ...(silent.some(([, { awaits, hasLasted }]) => hasLasted && awaits !== "grace") && { afterMs: 0 }),
     // The approval request is the entry for this outage while it is open. An entry that is already listed stays.

@@ -51,7 +51,7 @@ describe("by default", () => {
     await site.pass(10);
     expect(site.world.machine("cp-1").did).toMatchObject({ off: 1, on: 1, cordon: 0, taint: 0 });
     expect(await runsOf(site, "control-plane-lost")).toMatchObject([{ outcome: { status: "ok", result: "it was power-cycled" } }]);
-    expect(site.phones.of("kim").map(({ text }) => text)).toEqual(["The control plane was recovered.", "cp-1 is back in service."]);
+    expect(site.phones.of("kim").map(({ text }) => text)).toEqual(["A newer message replaces this.", "cp-1 is back in service."]);
     await expectAllWell(site);
   });
 
@@ -76,6 +76,7 @@ describe("by default", () => {
     const [{ run }] = await questions(site);
     expect((await site.json("why cp-2")).answer).toContain(`lightsout approve ${run}`);
     expect((await site.json("show cp-2")).summary.run).toBe(run);
+    expect(JSON.stringify(await site.json("attention"))).toMatch(/"kind":"question".*?"machines":\["cp-1","cp-2"\]/);
     expect((await site.cli("questions")).out).toMatch(/quorum-lost +cp-1, cp-2 /);
     for (const other of ["cp-3", "w-1"]) expect((await site.cli(`approve ${other} --yes`)).out).toContain("has no pending approval");
     expect((await site.cli("approve cp-2 --yes")).exit).toBe(0);

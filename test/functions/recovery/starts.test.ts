@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { createHistory } from "#functions/fleet/history.ts";
 import { explainMachine } from "#functions/operator/why.ts";
+import { assemble } from "../assemble.ts";
+import { only, startControllers } from "../controllers.ts";
 import { startSite } from "../readiness/site.ts";
 import { graceSeconds, type Path, type StartsSite, startsSite } from "./starts-site.ts";
 
@@ -163,6 +165,7 @@ describe("with boots of three minutes", () => {
     for (const box of site.boxes) box.feed(true);
     await site.pass(100 / 60);
     expect((await site.cli("approve cp-1 --yes")).out).toContain("has no pending approval");
+    expect((await site.cli("attention")).out).not.toContain("--hard");
     await site.pass(8);
     site.expectUntouched();
   });
@@ -182,4 +185,27 @@ describe("with boots of three minutes", () => {
     site.expectUntouched();
     expect(site.box.node.unschedulable).toBe(false);
   });
+});
+
+test.each<Path>(["node-lost", "quorum, unasked"])("%s: an instance that takes over after a start waits for the boot", async (path) => {
+  const site = await startsSite(path);
+  const { clock, runtime, stopControllers, worker, world } = site.rig;
+  site.box.hang();
+  await site.pass(100);
+  site.box.host.neverBoots = true;
+  site.reset();
+  await site.rig.until("the start is recorded", async () => (await lifeOf(site))?.started !== undefined);
+  const { at } = (await lifeOf(site)).started;
+  await stopControllers();
+  await worker.stop();
+
+  const next = assemble({ store: runtime.store, clock, world, functions: runtime.specs });
+  await next.worker.start();
+  const stop = await startControllers(next, { adapt: only(["incidents", "recovery", "quorum-loss"]) });
+  await secondsUntilCut(site);
+  expect(clock.now() - at).toBeGreaterThanOrEqual(graceSeconds * 1000);
+  await site.pass(60);
+  expect(site.cuts()).toBe(1);
+  await stop();
+  await next.worker.stop();
 });
