@@ -9,6 +9,7 @@ import {
   type GuardSources,
   hasActed,
   ifAnswered,
+  ignoreDeviceFailure,
   isEventOf,
   lightsout,
   powerOffRequested,
@@ -63,7 +64,7 @@ export function firmwareGuard(
 ): BuiltinGuard {
   const flashes = createFlashes(store, () => clock.now());
   const nodeOf = (machine: string): Promise<NodeView | undefined> =>
-    cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);
+    cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);
 
   /** `undefined` if the BMC does not answer in time. The port records what it reads. */
   const read = async (intent: ActIntent): Promise<Activity | undefined> => {

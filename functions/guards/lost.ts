@@ -1,4 +1,4 @@
-import { type ActIntent, type EventStore, type Incident, type Runs, readJournal, switchesOff } from "#events";
+import { type ActIntent, type EventStore, type Incident, ignoreDeviceFailure, type Runs, readJournal, switchesOff } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { noteLife, noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
@@ -110,7 +110,7 @@ export function lostGuard(
       if (booting || restoresQuorum(intent)) return booting ?? notBooting;
       const ended = endedBy(await incident(machine), intent);
       if (ended !== undefined) return wait(ended);
-      const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);
+      const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);
       return node && node.ready !== "unknown" ? wait(`Node ${node.name} has come back`) : allow("its Node has not come back");
     },
   };

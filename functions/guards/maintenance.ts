@@ -1,5 +1,13 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, answerOrReason, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
+import {
+  type ActIntent,
+  answerOrReason,
+  type GuardSources,
+  ignoreDeviceFailure,
+  maxClockSkewMs,
+  readJournal,
+  rebootLabelled,
+} from "#events";
 import { type MaintenanceMark, maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
@@ -80,7 +88,7 @@ export function maintenanceGuard(
     async atGate(intent) {
       if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance"))
         return allow("new maintenance marks do not affect this action");
-      const [mark] = await marksFor(intent, await cluster.node(intent.machine, AbortSignal.timeout(gateMs)).catch(() => undefined));
+      const [mark] = await marksFor(intent, await cluster.node(intent.machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure));
       return mark ? wait(mark.text) : allow("its Node is not marked for maintenance");
     },
   };

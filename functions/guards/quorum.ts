@@ -2,6 +2,7 @@ import {
   type ActIntent,
   builtinTypeOf,
   createSlot,
+  onDeviceFailure,
   powerCycle,
   powerOffRequested,
   type Reservations,
@@ -147,7 +148,8 @@ async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Ans
   if (role === "control-plane") {
     // Such a correction takes no slot: the run that has it may be waiting for the majority that this member restores.
     const isDown =
-      isConfirmedCorrection(intent) && (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(() => false));
+      isConfirmedCorrection(intent) &&
+      (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(onDeviceFailure(false)));
     return isDown
       ? allow(`its etcd member has not started in this boot, and ${byOperator(intent)} confirmed the machine's name`)
       : undefined;

@@ -4,6 +4,7 @@ import {
   createRecords,
   type Entry,
   encodeToken,
+  ignoreDeviceFailure,
   isFinished,
   isRepair,
   isUnordered,
@@ -118,7 +119,7 @@ export function turnsGuard(
       const { function: spec, machine, run } = intent;
       const limit = limitOf(machine);
       const ended = await endedAmong(await turnsBeside(machine), limit);
-      const bootId = (await cluster.node(machine).catch(() => undefined))?.bootID;
+      const bootId = (await cluster.node(machine).catch(ignoreDeviceFailure))?.bootID;
       let answer = exempt;
       await records.change(keyOf(machine), (now) => {
         const active = (now?.uses ?? []).filter((turn) => !ended.has(idOf(turn)));

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type LedgerEntry, listed } from "#events";
+import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
@@ -51,8 +51,8 @@ function renewed(facts: string, intent: ActIntent, now: number): string {
 async function stateOf(name: string, { ledger, node, power }: ControlPlaneSources) {
   const readPower = async () => (await power.of(name).state(AbortSignal.timeout(5000))).state;
   const [found, state, { anew, cut, event, partly, want }] = await Promise.all([
-    node(name).catch(() => undefined),
-    readPower().catch(() => "unknown"),
+    node(name).catch(ignoreDeviceFailure),
+    readPower().catch(onDeviceFailure("unknown")),
     ledger.of(name),
   ]);
   const changes = [found?.bootID, found?.readySince, anew?.run, cut?.run, partly && event].filter(Boolean).join(" ");

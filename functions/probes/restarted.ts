@@ -1,4 +1,4 @@
-import type { Guard } from "#events";
+import { type Guard, ignoreDeviceFailure } from "#events";
 import type { Ports } from "../define.ts";
 import { askOs, askUptimeMs, type Witnesses } from "./start.ts";
 
@@ -20,6 +20,6 @@ export const createRestartedWithin =
     const uptimeMs = await askUptimeMs(machine, ports, signal);
     if (uptimeMs === null) return ((await lastReadyAt(machine)) ?? since) > since + sameMomentMs ? { isBack: true } : undefined;
     if (uptimeMs >= ms) return undefined;
-    const [node, os] = await Promise.all([ports.cluster.node(machine, signal).catch(() => undefined), askOs(machine, ports, signal)]);
+    const [node, os] = await Promise.all([ports.cluster.node(machine, signal).catch(ignoreDeviceFailure), askOs(machine, ports, signal)]);
     return { isBack: node?.ready === "true" && node.bootID === os.bootId };
   };

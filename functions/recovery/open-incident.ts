@@ -1,6 +1,5 @@
 import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
-import type { Incident, RuntimeContext } from "#events";
-import { humanDuration } from "#events";
+import { humanDuration, type Incident, onDeviceFailure, type RuntimeContext } from "#events";
 
 /** What this process has last seen of a machine. */
 export interface LastSeen {
@@ -30,7 +29,7 @@ export async function openIncident(
   { cluster, runtime: { clock, incidents } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
 ): Promise<Incident> {
   const { doubt, switchedAt = "" } = known;
-  const pods = await cluster.pods(machine).catch(() => []);
+  const pods = await cluster.pods(machine).catch(onDeviceFailure([]));
   const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
   const state = lastLease === undefined ? "Unknown" : "powered off";
