@@ -2,6 +2,7 @@ import type { Silence, Why } from "#adapters/operator/port.ts";
 import { humanDuration, milliseconds, readJournal, startTexts } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
 import { readGrace } from "../recovery/grace.ts";
+import { whyApiIsUnstable } from "../recovery/unstable-api.ts";
 import { chanceToReturn, lastFinding } from "../rules/journals.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
@@ -18,7 +19,7 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
   }
   if (incident || run || node?.ready !== "unknown" || entry.want === "off" || entry.quarantine) return undefined;
   const grace = await readGrace(runtime.store);
-  if (!grace || grace.until < now) return undefined;
+  if (!grace || grace.until < now || whyApiIsUnstable(runtime) !== undefined) return undefined;
   await ports.inventory.learnPatience?.(machine.name);
   return between(grace.since, Math.max(grace.until, grace.since + milliseconds(ports.inventory.patience(machine.name))));
 }
@@ -42,5 +43,5 @@ export function silenceText({
     ? `It ${startTexts[started.sign]} ${between(new Date(started.at).toISOString(), now)} ago, and may be booting`
     : `It has not responded for ${between(silence.since, now)}, and may be restarting`;
   const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
-  return `${waits}. ${then}${trustInForce === "observe" ? "" : `. To do that now: lightsout recover ${machine}`}`;
+  return `${waits}. ${then}${trustInForce === "observe" || started ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }

@@ -17,8 +17,8 @@ export async function findUnnoticedSilence(runtime: RuntimeContext, nodes: reado
       severity: "urgent",
       what: `${who} possibly hung, and will not be recovered automatically: the Node is Ready, but its lease has not been renewed for minutes`,
       why: "Other Nodes renew their leases, and Kubernetes has not marked this Node Unknown",
-      hands: "Check that kube-controller-manager is running, then check the machine's console",
-      commands: [lightsout("why", machine), lightsout("doctor")],
+      hands: "Check that kube-controller-manager is running, then check the machine's console. Power-cycle it only if it hangs",
+      commands: [lightsout("why", machine), lightsout("doctor"), lightsout("power cycle", machine, "--hard", "--confirm", machine)],
     }),
   );
 }

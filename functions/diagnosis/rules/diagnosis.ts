@@ -89,6 +89,9 @@ function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
   const { barred, isRecovering, machine, run } = symptoms;
   const command = awaitsInstall(finding.code, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
+  // A requested recovery would not wait for a machine that is booting, and the run that is held back does.
+  if (isRecovering && finding.code === "silent" && (barred === "frozen" || barred === "held"))
+    return { hands: `${unbar[barred](machine.name)}. Its recovery then continues` };
   if (barred) return { hands: `${unbar[barred](machine.name)}, and then run ${commandText(command)}` };
   // Only a hard power cycle takes a machine from a run that has taken it down.
   const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));

@@ -170,6 +170,18 @@ describe("with boots of three minutes", () => {
     site.expectUntouched();
   });
 
+  test("why promises no time for a recovery while the API keeps failing", async () => {
+    const site = await slowSite();
+    site.box.hang();
+    for (let count = 0; count < 12; count += 1) {
+      site.world.api.reachable = count % 2 === 1;
+      await site.pass(site.world.api.reachable ? 0.6 : 0.4);
+    }
+    const { out } = await site.cli("why w-1");
+    expect(out).toContain("cluster-unstable");
+    expect(out).not.toContain("Lightsout recovers it in");
+  });
+
   test("a worker that was repaired and started during a freeze is not cut when the freeze ends", async () => {
     const site = await slowSite();
     site.box.hang();
@@ -180,6 +192,7 @@ describe("with boots of three minutes", () => {
     await site.pass(4);
     site.box.press("on");
     await site.pass(0.5);
+    expect((await site.cli("why w-1")).out).not.toContain("lightsout recover");
     await site.cli("unfreeze");
     await site.pass(8);
     site.expectUntouched();
