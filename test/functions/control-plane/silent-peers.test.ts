@@ -43,6 +43,16 @@ test.each([0, 4, 8, 12, 16])("the cut follows an approval within 15 s, although 
   expect(site.cuts()).toBe(1);
 });
 
+test("a control plane with only a plug is cut within 15 s too", async () => {
+  const site = await startsSite("quorum, asked", { controlPlane: { withoutBmc: true, outlets: 1 } });
+  dropPackets(site);
+  for (const box of site.rig.world.machines()) box.hang();
+  await site.pass(240);
+  await site.approveAll();
+  await site.pass(15);
+  expect(site.box.writes.map(({ verb }) => verb)).toContain("mains-off");
+});
+
 const runOf = async ({ rig }: StartsSite, id: string) =>
   (await Array.fromAsync(rig.worker.runs.newest())).find((run) => run.function === id);
 

@@ -9,10 +9,10 @@ export type Path = "node-lost" | "quorum, unasked" | "quorum, asked";
 export const graceSeconds = 120;
 
 /** A site whose `box` is recovered on this path. It boots in 100 s, and its BMC reports no boot progress. */
-export async function startsSite(path: Path, { asks = path === "quorum, asked", watch = [], ...options } = {}) {
+export async function startsSite(path: Path, { asks = path === "quorum, asked", watch = [], controlPlane = {}, ...options } = {}) {
   const isQuorum = path !== "node-lost";
   const name = isQuorum ? "cp-01" : "w-01";
-  const machines = [{ name: "cp-01", role: "control-plane", pool: "control" }, { name: "w-01" }, { name: "w-02" }];
+  const machines = [{ name: "cp-01", role: "control-plane", pool: "control", ...controlPlane }, { name: "w-01" }, { name: "w-02" }];
   const rig = await startRig({
     machines: machines.map((one) => ({ ...one, talos: "v1.14.0", ...(asks && !isQuorum && { trust: "ask" }) })),
     etcd: true,
