@@ -9,8 +9,15 @@ const run = promisify(execFile);
 const checkout = new URL("../../", import.meta.url).pathname;
 const trees = ["/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"];
 
-/** The service's user cannot read a checkout that was made with umask 077, so the host gets a readable copy. */
-const shareProgram = `cp -a "$2" "$1/layers/program" && chmod -R a+rX "$1/layers/program" && mount --bind "$1/layers/program" "$2"`;
+/**
+ * The service's user cannot read a checkout that was made with umask 077, so the host gets a readable copy. The copy also covers the
+ * checkout's own path, where a Node from conda-forge looks for its OpenSSL configuration.
+ */
+const shareProgram = `cp -a "$2" "$1/layers/program"
+chmod -R a+rX "$1/layers/program"
+mkdir -p "$1/root$2"
+mount --bind "$1/layers/program" "$1/root$2"
+mount --bind "$1/layers/program" "$2"`;
 
 /** Run in a mount namespace of its own, so that nothing of it is left on this host. $1: a folder, $2: the program, $3: the name, $4: nspawn. */
 const boot = (isPrivate: boolean) => `set -e

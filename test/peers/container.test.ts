@@ -70,6 +70,8 @@ cp -rL --parents $(printf '%s\\n' $programs $(ldd $programs | grep -o '/[^ :]*')
 printf '#!/bin/sh\\nexec node %s/bin/npm-cli.js "$@"\\n' $npm > ${folder}/base/usr/bin/npm
 chmod +x ${folder}/base/usr/bin/npm
 mkdir -p ${folder}/base/tmp
+# Node may be in a checkout that was made with umask 077.
+chmod -R a+rX ${folder}/base
 tar -C ${folder}/base -c . | podman import --quiet --change "ENV PATH=$(dirname $node):/usr/local/bin:/usr/bin:/bin" - localhost/base >&2
 `;
 const runs =
