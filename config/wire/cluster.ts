@@ -5,7 +5,7 @@ import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { ReadObjects } from "#adapters/storage/mod.ts";
-import { type Clock, explain, type RuntimeLog, systemClock } from "#events";
+import { type Clock, explain, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { Config } from "../schema/schema.ts";
 
 /** The configured cluster, or the cluster of a kubeconfig that was passed as text. */
@@ -13,11 +13,21 @@ export interface OpenCluster extends SeenCluster {
   /** Whether a cluster is configured. */
   readonly configured: boolean;
   /** The address of its API, which tells whether a reload has changed the cluster. */
-  readonly server?: string;
+  readonly server?: string | undefined;
   readonly scheduling: Scheduling;
   /** Reads a collection of the Kubernetes API. Returns `undefined` if the cluster has no such resource. */
   readonly readObjects: ReadObjects;
   close(): Promise<void>;
+}
+
+/** A kubeconfig is missing until the cluster is created. That must not stop Lightsout, and each call to the cluster reports it. */
+function serverOf(kubeconfig: Parameters<typeof loadKubeconfig>[0]): string | undefined {
+  try {
+    return loadKubeconfig(kubeconfig).cluster.server;
+  } catch (error) {
+    if (error instanceof LightsoutError) return undefined;
+    throw error;
+  }
 }
 
 /** Sends no request before the first call. If no cluster is configured, machines have no Nodes, and calls that need a cluster fail. */
@@ -39,7 +49,6 @@ export function openCluster(
     };
   }
   const kubeconfig = { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) };
-  const { server } = loadKubeconfig(kubeconfig).cluster;
   const cluster = createKubernetesCluster({
     kubeconfig,
     site: config.site,
@@ -52,7 +61,7 @@ export function openCluster(
   return {
     ...rememberCluster(cluster),
     configured: true,
-    server,
+    server: serverOf(kubeconfig),
     scheduling: cluster.scheduling,
     readObjects: cluster.readObjects,
     close: () => cluster.close(),
