@@ -24,6 +24,7 @@ async function cluster(count: number) {
       schematic,
       extensions: [],
       disks: [{ system: true, serial: `D${number}X` }],
+      macs: [],
       nvidiaGpus: 0,
     };
     const answer = (value: unknown) => async () => {
@@ -92,7 +93,7 @@ async function matched({ env, file }: Awaited<ReturnType<typeof site>>) {
 
 test("a thousand Nodes and their BMCs take ten times the work of a hundred", async () => {
   const [few, many] = [await cluster(100), await cluster(1000)];
-  expect([few.work, many.work]).toEqual([100, 1000].map((count) => ({ calls: (count - 1) * 7 + 2, open: 0, mostOpen: 32 })));
+  expect([few.work, many.work]).toEqual([100, 1000].map((count) => ({ calls: (count - 1) * 8 + 2, open: 0, mostOpen: 32 })));
   expect(many.lab.rack.kube.requests.length - few.lab.rack.kube.requests.length).toBeLessThan(5);
   expect(many.out).toMatch(/500 of 1000.*pool worker: .* more\npool worker-large: /s);
   expect(many.out.split("\n").length).toBeLessThan(70);
