@@ -1,11 +1,11 @@
 import { rememberCluster, type SeenCluster } from "#adapters/cluster/cluster-seen.ts";
 import { clusterless, noCluster, noScheduling } from "#adapters/cluster/clusterless.ts";
-import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import { clusterIfReadable } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { ReadObjects } from "#adapters/storage/mod.ts";
-import { type Clock, explain, LightsoutError, type RuntimeLog, systemClock } from "#events";
+import { type Clock, explain, type RuntimeLog, systemClock } from "#events";
 import type { Config } from "../schema/schema.ts";
 
 /** The configured cluster, or the cluster of a kubeconfig that was passed as text. */
@@ -18,16 +18,6 @@ export interface OpenCluster extends SeenCluster {
   /** Reads a collection of the Kubernetes API. Returns `undefined` if the cluster has no such resource. */
   readonly readObjects: ReadObjects;
   close(): Promise<void>;
-}
-
-/** A kubeconfig is missing until the cluster is created. That must not stop Lightsout, and each call to the cluster reports it. */
-function serverOf(kubeconfig: Parameters<typeof loadKubeconfig>[0]): string | undefined {
-  try {
-    return loadKubeconfig(kubeconfig).cluster.server;
-  } catch (error) {
-    if (error instanceof LightsoutError) return undefined;
-    throw error;
-  }
 }
 
 /** Sends no request before the first call. If no cluster is configured, machines have no Nodes, and calls that need a cluster fail. */
@@ -61,7 +51,7 @@ export function openCluster(
   return {
     ...rememberCluster(cluster),
     configured: true,
-    server: serverOf(kubeconfig),
+    server: clusterIfReadable(kubeconfig)?.server,
     scheduling: cluster.scheduling,
     readObjects: cluster.readObjects,
     close: () => cluster.close(),

@@ -1,10 +1,10 @@
 import { services } from "#adapters/chat/services.ts";
-import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import { clusterIfReadable } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import type { Resolver } from "#adapters/dns/port.ts";
 import { createResolver } from "#adapters/dns/resolver.ts";
 import { outletPort } from "#adapters/power/mains/drivers.ts";
 import { hostOf } from "#adapters/url-host.ts";
-import { LightsoutError, present, systemClock } from "#events";
+import { present, systemClock } from "#events";
 import type { Endpoint, Role } from "#functions/dependencies/rules/find.ts";
 import { notifyLists } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
@@ -25,16 +25,10 @@ function chatsOf({ notify, people }: Config): Endpoint[] {
   );
 }
 
-/** A kubeconfig that is missing or invalid is reported where it is used. Behind a proxy, this host may not know the server's name. */
+/** Behind a proxy, this host may not know the server's name. */
 function apiOf({ cluster }: Config): Endpoint[] {
-  if (!cluster) return [];
-  try {
-    const { server, "proxy-url": proxy } = loadKubeconfig(present({ file: cluster.kubeconfig, context: cluster.context })).cluster;
-    return proxy ? [] : endpointAt("api", server);
-  } catch (error) {
-    if (error instanceof LightsoutError) return [];
-    throw error;
-  }
+  const api = cluster && clusterIfReadable(present({ file: cluster.kubeconfig, context: cluster.context }));
+  return api && !api["proxy-url"] ? endpointAt("api", api.server) : [];
 }
 
 /** The servers that a configuration needs in an emergency. Those of single machines come last. */

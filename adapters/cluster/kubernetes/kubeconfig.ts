@@ -104,6 +104,19 @@ export function loadKubeconfig(source: KubeconfigSource): KubeContext {
   return { name, contexts, cluster, user: usedOf(user, hasTls), folder: dirname(source.file ?? "."), hasTerminal };
 }
 
+/**
+ * The cluster of a kubeconfig; `undefined` if the file is missing or invalid, as before the cluster is created. That must not stop
+ * Lightsout, and each call to the cluster reports it.
+ */
+export function clusterIfReadable(source: KubeconfigSource): KubeContext["cluster"] | undefined {
+  try {
+    return loadKubeconfig(source).cluster;
+  } catch (error) {
+    if (error instanceof LightsoutError) return undefined;
+    throw error;
+  }
+}
+
 type User = KubeContext["user"];
 
 const hasCertificate = (user: User) => Boolean(user["client-certificate"] || user["client-certificate-data"]);
