@@ -55,10 +55,13 @@ export function dependenciesController(
     runsOn: "all",
     everyMs,
     async reconcile({ signal }): Promise<number | undefined> {
-      const unresolved = hostsOf(sources).filter((host) => resolver.known(host).length === 0);
+      // Listing the endpoints reads the kubeconfig and visits every machine, so a round does it once.
+      const endpoints = sources.endpoints();
+      const current = { ...sources, endpoints: () => endpoints };
+      const unresolved = hostsOf(current).filter((host) => resolver.known(host).length === 0);
       const [read] = await Promise.all([readCluster(signal).catch(ignoreDeviceFailure), resolver.refresh(unresolved, signal)]);
       seen = read ?? seen;
-      const found = await surveyDependencies(sources, seen ?? { nodes: [], services: [] });
+      const found = await surveyDependencies(current, seen ?? { nodes: [], services: [] });
       keepDependencies(runtime, found);
       // After a start without the API, the problems that are listed stay.
       if (seen) faults = (await Promise.all(found.map(faultsOf))).flat();
