@@ -37,8 +37,8 @@ const siteWide = ["store", "clock", "kubeconfig", "rbac"] as const;
 
 /**
  * Returns a function that predicts what happens if a machine hangs now. The guards judge the run that would act, and the worst
- * verdict counts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be read, the
- * preconditions of a loss, a cluster that accepts writes, and a machine that other work does not occupy.
+ * verdict counts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be
+ * read, the preconditions of a loss, a cluster that accepts writes, and a machine that other work does not occupy.
  */
 export function createPrediction(look: FleetView): (facts: MachineFacts, objections: readonly Objection[]) => Promise<Readiness> {
   const ofSite = unreadySite(look);
@@ -143,7 +143,7 @@ function occupiedBy({ incident, machine, now, run }: MachineFacts, seen: Stored[
 function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stored["seen"]): Obstacle | undefined {
   const { health, machine, node, run } = facts;
   const ofDiagnosis = health?.trouble && hindranceOfDiagnosis(statusOf(facts).diagnosis);
-  const unmet = ports.os.hasAddress(machine.name) === false ? withoutAddress : ofDiagnosis;
+  const unmet = ports.os.hasAddress(machine.name) ? ofDiagnosis : withoutAddress;
   if (unmet) return { says: "wait", key: unmet.code, reason: unmet.why };
   if (node?.ready === "true" || healthyRecord.in(seen, machine.name)) return undefined;
   // A run that installs the machine has its own timeout.

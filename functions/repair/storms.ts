@@ -11,7 +11,10 @@ type Sources = Pick<Ports, "inventory" | "cluster" | "policy">;
 /** The groups in which too many machines are sick for one cause, or were until recently. */
 export const sickStorms = ({ store }: StormRuntime): Storms => createStorms(store, "storms.sick");
 
-/** The groups in which too many machines have fallen sick together for one cause. Held machines do not count, nor do those that are not for a repair. */
+/**
+ * The groups in which too many machines have fallen sick together for one cause. Held machines do not count, nor do those that are not
+ * for a repair.
+ */
 export async function stormyGroups(diagnoses: ReadonlyMap<string, Diagnosis>, runtime: StormRuntime, ports: Sources): Promise<string[]> {
   if (diagnoses.size < 2) return [];
   const { meant } = await readOutage(ports.cluster.seen()?.nodes ?? [], await fromPicture(runtime, ports.inventory));
