@@ -30,9 +30,10 @@ const inRun = {
   "port-loop": ['for (;;) ports.inventory.has("gpu");', busy],
   // On a busy host, the time limit comes first.
   flood: ['for (;;) ports.inventory.learnPatience("other-1");', /1000 calls of ports are open at once|kept its process busy/],
-  leak: ["for (const all = []; ; ) all.push(new Array(100_000).fill(0.5));", memory],
+  // The step's timeout extends the time limit, which would otherwise come first on a busy host.
+  leak: ['await step.run("fill", () => { for (const all = []; ; ) all.push(new Array(100_000).fill(0.5)); }, { timeout: "3m" });', memory],
   "buffer-leak": [
-    'await step.run("fill", async () => { for (const all = []; ; await null) all.push(Buffer.alloc(2 ** 22, 1)); });',
+    'await step.run("fill", async () => { for (const all = []; ; await null) all.push(Buffer.alloc(2 ** 22, 1)); }, { timeout: "3m" });',
     memory,
   ],
   crash: ['await step.run("crash", () => process.reallyExit(7));', /its process exited with code 7/],
