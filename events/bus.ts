@@ -91,7 +91,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
   const upcastSealed = (definition: EventDefinition, event: CloudEvent<unknown>): ReturnType<typeof upcast> => {
     try {
       const found = upcast(definition, unsealedEvent(secrets, event));
-      return "unusable" in found ? secrets.mask(found) : { data: secrets.seal(found.data) };
+      return "unusable" in found ? secrets.mask(found) : { data: secrets.whole.seal(found.data) };
     } catch (error) {
       return { unusable: `${event.type}: ${explain(error)}` };
     }
@@ -117,13 +117,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async publish(definition, data, about) {
       const { data: valid, key } = about.key === undefined ? await validEvent(definition, data) : { data, key: about.key };
-      const sealed = builtinEvents.includes(definition as unknown as EventDefinition) ? valid : secrets.seal(valid);
+      const sealed = builtinEvents.includes(definition as unknown as EventDefinition) ? valid : secrets.whole.seal(valid);
       const event: CloudEvent<typeof valid> = {
         specversion: "1.0",
         id: about.id,
         source: about.source,
         type: definition.type,
-        subject: sealed === valid ? key : secrets.mask(key),
+        subject: sealed === valid ? key : secrets.whole.mask(key),
         datacontenttype: "application/json",
         lsversion: definition.version,
         ...ownerOf(known, definition),

@@ -4,6 +4,7 @@ import type { CloudEvent } from "./define-event.ts";
 import { TerminalError } from "./errors.ts";
 import { nearest } from "./nearest.ts";
 import { createReplacer } from "./replacer.ts";
+import { partsOf } from "./secret-parts.ts";
 
 /** The values under `secrets:` in `lightsout.yaml`. */
 export interface Secrets {
@@ -12,8 +13,13 @@ export interface Secrets {
 }
 
 /** Hides a site's secrets. Each method returns the value that it was given if it has nothing to change. */
-export interface SiteSecrets {
+export interface SiteSecrets extends Masker {
   readonly port: Secrets;
+  /** Hides only whole secrets. Use it for texts that select a machine or an action, because a part of a secret may be a machine's name. */
+  readonly whole: Masker;
+}
+
+interface Masker {
   /** Replaces each secret in a text, or in the texts of JSON data, with `‹secret:name›`. */
   mask<Value>(value: Value): Value;
   /** Like `mask`, for data that a function reads again. Record whether the data has changed, and `unseal` it only then. */
@@ -34,7 +40,19 @@ const jsonStrings = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 /** @param values the secrets by name */
 export function createSecrets(values: Readonly<Record<string, string>> = {}): SiteSecrets {
   const names = Object.keys(values);
-  const spellings = new Map(Object.entries(values).flatMap(([name, value]) => spellingsOf(name, value)));
+  const wholes = Object.entries(values).flatMap(([name, value]) => spellingsOf(name, value));
+  const parts = Object.entries(values).flatMap(([name, value]) =>
+    partsOf(value).flatMap(([label, part]) => spellingsOf(`${name}:${label}`, part)),
+  );
+  return {
+    ...createMasker(values, new Map([...wholes, ...parts])),
+    whole: createMasker(values, new Map(wholes)),
+    port: { get: (name) => (Object.hasOwn(values, name) ? values[name] : undefined) ?? refuseUnknown(name, names) },
+  };
+}
+
+/** @param spellings the texts to hide, by their placeholders */
+function createMasker(values: Readonly<Record<string, string>>, spellings: ReadonlyMap<string, string>): Masker {
   // Where two spellings are equal, the first one names the placeholder.
   const placeholderOf = new Map([...spellings].reverse().map(([placeholder, spelling]) => [spelling, placeholder]));
   const searched = [...placeholderOf.keys()].filter(({ length }) => length >= minSecretLength);
@@ -43,8 +61,7 @@ export function createSecrets(values: Readonly<Record<string, string>> = {}): Si
 
   /** A message that was shortened can end within a secret. */
   const maskEnd = (text: string): string => {
-    for (const name of names) {
-      const value = values[name] ?? "";
+    for (const [name, value] of Object.entries(values)) {
       if (value.length <= startLength) continue;
       const start = text.lastIndexOf(value.slice(0, startLength));
       if (start >= 0 && value.startsWith(text.slice(start))) return `${text.slice(0, start)}${opening}${name}›`;
@@ -63,7 +80,6 @@ export function createSecrets(values: Readonly<Record<string, string>> = {}): Si
     });
   };
   return {
-    port: { get: (name) => (Object.hasOwn(values, name) ? values[name] : undefined) ?? refuseUnknown(name, names) },
     mask: (value) => (searched.length === 0 ? value : mapTexts(value, maskText)),
     seal: (value) => (searched.length === 0 ? value : mapTexts(value, (text) => replace(text, escaped))),
     unseal: (value) => mapTexts(value, (text) => text.replace(placeholders, restore)),

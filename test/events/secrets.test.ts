@@ -148,3 +148,41 @@ test("the search for secrets finds what a regular expression finds", () => {
     }),
   );
 });
+
+const withParts = createSecrets({
+  hook: "https://ci:p%40ssword@chat.example/notifications/T0Zq81abcd?sig=Zq81zz&format=compact",
+  login: JSON.stringify({
+    user: "deployer",
+    machine: "worker-01",
+    login: { password: "hunterZq" },
+    urls: ["https://a.example/hooks/Zq81"],
+  }),
+});
+
+test.for([
+  ["Cannot POST /notifications/T0Zq81abcd", "Cannot POST ‹secret:hook:path›"],
+  ["%2Fnotifications%2FT0Zq81abcd", "‹secret:hook:path:url›"],
+  ["no channel T0Zq81abcd", "no channel ‹secret:hook:path-2›"],
+  ["bad signature Zq81zz", "bad signature ‹secret:hook:query-1›"],
+  ["ci, p@ssword", "ci, ‹secret:hook:password›"],
+  ["deployer may not use hunterZq", "deployer may not use ‹secret:login:field-3›"],
+  ["404 /hooks/Zq81", "404 ‹secret:login:field-4-path›"],
+  ["compact notifications from chat.example", "compact notifications from chat.example"],
+])("the part of a secret in %s is masked", ([text, masked]) => {
+  expect(withParts.mask(text)).toBe(masked);
+  expect(withParts.unseal(withParts.seal(text))).toBe(text);
+});
+
+test("a machine whose name is a part of a secret still gets its event, and the other parts stay hidden", async () => {
+  const login = JSON.stringify({ machine: "worker-01", password: "hunterZq81" });
+  const spec = defineFunction(options, async ({ event, step }) => {
+    await step.notify("tell", "hunterZq81 was refused");
+    await step.emit("freeze", freezeRequested, { reason: "hunterZq81 was refused" });
+    await step.read("log in", () => ({ sent: "hunterZq81" }));
+    expect(event.data.machine).toBe("worker-01");
+  });
+  const run = await testRun(spec, { data, ports: {}, secrets: { login } });
+  expect(run.journal[0]).toMatchObject({ key: "worker-01", event: { data } });
+  expect([run.status, run.messages]).toEqual(["ok", ["‹secret:login:field-2› was refused"]]);
+  expect(await everythingIn(run.store)).not.toContain("Zq81");
+});

@@ -47,24 +47,25 @@ export function withMaskedArguments(step: FunctionStep, { journal, runtime, spec
   const secrets = secretsOf(runtime, spec);
   if (secrets === none) return step;
   const maskName = (kind: string, name: string): string => {
-    const masked = secrets.mask(name);
+    const masked = (repeatable.includes(kind) ? secrets : secrets.whole).mask(name);
     // A step that began before its secret was configured keeps its name.
     if (masked === name || journal.entries.some((entry) => "step" in entry && entry.step.startsWith(name))) return name;
     if (repeatable.includes(kind)) return masked;
     throw new TerminalError(`The name of step "${masked}" contains a secret`, { hint: "Rename the step" });
   };
-  const maskArgument = (given: unknown): unknown => {
-    if (typeof given === "string") return secrets.mask(given);
+  const maskArgument = (kind: string, given: unknown): unknown => {
+    if (typeof given === "string") return (kind === "notify" ? secrets : secrets.whole).mask(given);
     return isPlain(given) ? maskFields(secrets, given) : given;
   };
   const maskRest = (kind: string, rest: readonly unknown[]): readonly unknown[] => {
-    if (kind !== "emit") return rest.map(maskArgument);
+    if (kind !== "emit") return rest.map((given) => maskArgument(kind, given));
+    const [event, data] = rest;
     // The bus seals the data of a site's own events.
-    return builtinEvents.includes(rest[0] as EventDefinition) ? [rest[0], secrets.mask(rest[1])] : rest;
+    return builtinEvents.includes(event as EventDefinition) ? [event, maskArgument(kind, secrets.whole.mask(data))] : rest;
   };
   const members = Object.entries(step).map(([kind, member]) => {
     if (typeof member !== "function") return [kind, member];
-    if (unnamed.includes(kind)) return [kind, (...given: unknown[]) => member(...given.map(maskArgument))];
+    if (unnamed.includes(kind)) return [kind, (...given: unknown[]) => member(...maskRest(kind, given))];
     return [kind, async (name: string, ...rest: unknown[]) => await member(maskName(kind, name), ...maskRest(kind, rest))];
   });
   return Object.fromEntries(members);
