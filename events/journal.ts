@@ -284,10 +284,10 @@ export async function readJournal(store: EventStore, subject: string): Promise<{
 const texts = ["reason", "error", "seen", "before"];
 const longestText = 2000;
 
-/** No store will ever accept a result with a BigInt, or one that contains itself. */
-function checkIsJson(step: string, result: unknown): void {
+/** Returns a step's result as it is stored. Throws if no store will ever accept it, because it has a BigInt or contains itself. */
+export function storedText(step: string, result: unknown): string | undefined {
   try {
-    jsonText(result);
+    return jsonText(result);
   } catch (error) {
     throw new TerminalError(`the result of step "${step}" cannot be stored: ${explain(error).split("\n")[0]}`, {
       hint: "Return only JSON values from a step",
@@ -371,7 +371,7 @@ export function createJournal(options: {
               `the result of ${"step" in fact ? `step "${fact.step}"` : "the run"} is too big to store: ${explain(error)}`,
             );
           }
-          if (fact.is === "done") checkIsJson(fact.step, fact.result);
+          if (fact.is === "done") storedText(fact.step, fact.result);
           if (options.givesUp?.()) throw new RunLostError(run);
           await clock.sleep(Math.min(200 * 2 ** attempt, 5000), signal).catch(() => undefined);
         }

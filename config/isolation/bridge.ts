@@ -30,7 +30,9 @@ export interface BridgeOptions {
   /** Only in the child: wraps each call of the server. */
   readonly around?: (call: () => unknown) => unknown;
   /** Only in the child: returns a function that runs callbacks for whoever is running now. */
-  readonly capture?: () => <Value>(work: () => Value) => Value;
+  readonly capture?: () => Within;
+  /** Only in the child: returns a function that makes calls for whoever is receiving a stand-in now, whichever code uses it later. */
+  readonly captureReceiver?: () => Within;
   readonly specials: SpecialValues;
 }
 
@@ -46,19 +48,20 @@ export interface Bridge {
   size(): number;
 }
 
-type Within = <Value>(work: () => Value) => Value;
+export type Within = <Value>(work: () => Value) => Value;
 
 const offerId = 0;
 const directly: Within = (work) => work();
 const ignore = (): undefined => undefined;
 
-export function createBridge({ around = directly, capture = () => directly, send, sendAndWait, specials }: BridgeOptions): Bridge {
+export function createBridge(options: BridgeOptions): Bridge {
+  const { around = directly, capture = () => directly, captureReceiver = () => directly, send, sendAndWait, specials } = options;
   const isServer = sendAndWait === undefined;
   const shared = new Map<number, { readonly value: object; readonly within: Within; iterator?: AsyncIterator<unknown> | undefined }>();
   const sharedSignals = new Map<number, WeakRef<AbortSignal>>();
   const signalIds = new WeakMap<AbortSignal, number>();
-  const standIns = new WeakMap<object, number>();
-  const pending = new Map<number, PromiseWithResolvers<unknown>>();
+  const standIns = new WeakMap<object, { readonly id: number; readonly within: Within }>();
+  const pending = new Map<number, PromiseWithResolvers<unknown> & { readonly within: Within }>();
   const mirrors = new Map<number, { readonly controller: AbortController; readonly within: Within }>();
   let closed: Error | undefined;
 
@@ -96,7 +99,7 @@ export function createBridge({ around = directly, capture = () => directly, send
     // A signal that was collected can no longer abort.
     original: (id) => shared.get(id)?.value ?? sharedSignals.get(id)?.deref() ?? new AbortController().signal,
     adopt(id, standIn) {
-      standIns.set(standIn, id);
+      standIns.set(standIn, { id, within: captureReceiver() });
       collected.register(standIn, id);
       return standIn;
     },
@@ -105,19 +108,20 @@ export function createBridge({ around = directly, capture = () => directly, send
       // A port may ignore what its listener returns, and nothing of the child may end the server.
       if (isServer) waiting.promise.catch(ignore);
       if (closed) waiting.reject(closed);
-      else pending.set(id, waiting);
+      else pending.set(id, { ...waiting, within: captureReceiver() });
       return waiting.promise;
     },
     adoptSignal(id) {
       const mirror = mirrors.get(id) ?? { controller: new AbortController(), within: capture() };
       mirrors.set(id, mirror);
-      standIns.set(mirror.controller.signal, id);
+      standIns.set(mirror.controller.signal, { id, within: directly });
       return mirror.controller.signal;
     },
-    idOf: (value) => standIns.get(value),
+    idOf: (value) => standIns.get(value)?.id,
     call(standIn, key, args) {
-      const call = (): Call => ({ is: "call", id: standIns.get(standIn) ?? offerId, key, ...(args && { args: encode(args) }) });
-      if (sendAndWait) return around(() => unwrap(sendAndWait(call())));
+      const { id, within } = standIns.get(standIn) ?? { id: offerId, within: directly };
+      const call = (): Call => ({ is: "call", id, key, ...(args && { args: encode(args) }) });
+      if (sendAndWait) return within(() => around(() => unwrap(sendAndWait(call()))));
       const reply = nextId();
       post({ ...call(), reply });
       return handles.adoptPromise(reply);
@@ -166,8 +170,8 @@ export function createBridge({ around = directly, capture = () => directly, send
     const target = shared.get(id);
     if (!target) throw new TypeError(`${key || "a function"} was called on an object that the bridge does not have`);
     const { value, within } = target;
-    const args = decode(wire) as unknown[] | undefined;
     return within(() => {
+      const args = decode(wire) as unknown[] | undefined;
       if (!args) return Reflect.get(value, key);
       if (key !== streamMethods.next && key !== streamMethods.return)
         return Reflect.apply(key === "" ? value : Reflect.get(value, key), value, args);
@@ -179,8 +183,7 @@ export function createBridge({ around = directly, capture = () => directly, send
   function settle(id: number, result: Result): void {
     const waiting = pending.get(id);
     pending.delete(id);
-    if ("error" in result) waiting?.reject(decode(result.error));
-    else waiting?.resolve(decode(result.value));
+    waiting?.within(() => ("error" in result ? waiting.reject(decode(result.error)) : waiting.resolve(decode(result.value))));
   }
 
   return {

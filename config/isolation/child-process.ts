@@ -100,6 +100,7 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
       memory.add(running, message.memoryBytes);
       running = message.culprit;
     } else if (message.is === "stray") listeners.onStray(message.culprit, message.reason);
+    else if (message.is === "hangup") process.emit("SIGHUP", "SIGHUP");
     else {
       const result = bridge.receive(message);
       if (result) write(descriptors.toServer, result);

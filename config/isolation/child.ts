@@ -59,6 +59,7 @@ const bridge = createBridge({
     }),
   around: owners.limitCalls,
   capture: owners.capture,
+  captureReceiver: owners.captureOwner,
   specials: childSpecials,
 });
 
@@ -68,7 +69,9 @@ readLines(fromServer, Number.POSITIVE_INFINITY, (line) => setImmediate(() => bri
 fromServer.on("close", leave);
 
 // A service manager sends these to every process. The server still needs this one to finish the actions in progress.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
+// A function that signals its own process means to reload Lightsout.
+process.on("SIGHUP", () => send({ is: "hangup" }));
 process.on("uncaughtException", (error) => owners.stray(error, "uncaught exception"));
 process.on("unhandledRejection", (error, promise) => owners.stray(error, "a promise was not awaited, and failed", promise));
 process.exit = (code) => {

@@ -35,7 +35,9 @@ export type Note =
   /** Sent before other code runs, so that the server knows whom to blame even if the process ends without a word. */
   | { readonly is: "running"; readonly culprit: Culprit; readonly memoryBytes: number }
   /** An error that nothing caught, and that no open run can fail with. */
-  | { readonly is: "stray"; readonly culprit: Culprit | undefined; readonly reason: string };
+  | { readonly is: "stray"; readonly culprit: Culprit | undefined; readonly reason: string }
+  /** The child has received SIGHUP. */
+  | { readonly is: "hangup" };
 
 /** Why the watchdog ends the child. */
 export interface WatchdogReport {
@@ -73,8 +75,9 @@ export interface FunctionDescription {
 export interface RunRequest {
   readonly file: string;
   readonly entry: "handler" | "finish";
-  /** The argument of that entry. */
-  readonly context: { readonly event: StoredCloudEvent; readonly step: object; readonly ports: Readonly<Record<string, unknown>> };
+  readonly run: string;
+  /** The argument of that entry. The run fetches it, so that its steps and ports belong to that run. */
+  context(): { readonly event: StoredCloudEvent; readonly step: object; readonly ports: Readonly<Record<string, unknown>> };
   /** Changes with the inventory, so that the child copies its machines only once. */
   readonly inventoryId: number;
   readonly machineCount: number;

@@ -137,7 +137,7 @@ async function runInChild(access: CodeAccess, file: string, entry: RunRequest["e
     const missedPort = (name: string): void => void context.ports[name];
     const sizes = { inventoryId: inventoryIdOf(context.ports), machineCount: access.machineCount() };
     const ended = await Promise.race([
-      loaded.api.run({ file, entry, context, missedPort, abandoned: abandoned.signal, ...sizes }),
+      loaded.api.run({ file, entry, run: id, context: () => context, missedPort, abandoned: abandoned.signal, ...sizes }),
       overdue,
     ]);
     if ("error" in ended) throw withFrame(ended.error, ended.at);

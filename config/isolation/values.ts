@@ -35,6 +35,18 @@ export interface Codec {
   decode(wire: Wire): unknown;
 }
 
+/**
+ * An object or array of which the other side needs only the JSON, such as a step's result. It is neither inspected nor copied on the way,
+ * and is the original again when it is sent back.
+ */
+export class AsJson {
+  readonly value: object;
+
+  constructor(value: object) {
+    this.value = value;
+  }
+}
+
 /** The methods of the other side's iterator over a stream. */
 export const streamMethods = { next: "@next", return: "@return" } as const;
 
@@ -95,23 +107,26 @@ export function createCodec(handles: Handles, specials: SpecialValues, isServer:
     }
   }
 
+  /** Data that is JSON already is not copied, because it may be large. */
   function encodeObject(value: object): Wire {
-    if (Array.isArray(value)) {
-      const items: Wire[] = [];
-      for (const item of value) items.push(encode(item));
-      return items;
+    const isList = Array.isArray(value);
+    if (handles.idOf(value) !== undefined || !(isList || isData(value))) return encodeOther(value);
+    const fields = value as Record<string, Wire>;
+    let encoded = fields;
+    for (const key of isList ? value.keys() : Object.keys(value)) {
+      const wire = encode(fields[key]);
+      if (wire === fields[key]) continue;
+      if (encoded === fields) encoded = (isList ? [...value] : { ...value }) as Record<string, Wire>;
+      encoded[key] = wire;
     }
-    if (handles.idOf(value) !== undefined || !isData(value)) return encodeOther(value);
-    // Without a prototype, `__proto__` is an ordinary key.
-    const fields: Record<string, Wire> = Object.create(null);
-    for (const key in value) fields[key] = encode(value[key]);
-    return "$" in fields ? { $: "data", entries: Object.entries(fields) } : fields;
+    return !isList && "$" in encoded ? { $: "data", entries: Object.entries(encoded) } : encoded;
   }
 
   function encodeOther(value: object): Wire {
     if (value instanceof AbortSignal && value.aborted) return { $: "aborted", reason: encode(value.reason) };
     const id = handles.idOf(value);
     if (id !== undefined) return { $: "original", id };
+    if (value instanceof AsJson) return { $: "json", id: handles.share(value.value), value: value.value };
     const special = specials.encode(value);
     if (special) return { $: "special", kind: special[0], content: encode(special[1]) };
     if (value instanceof AbortSignal) return { $: "signal", id: handles.shareSignal(value) };
@@ -164,6 +179,8 @@ export function createCodec(handles: Handles, specials: SpecialValues, isServer:
         return BigInt(text);
       case "data":
         return Object.fromEntries(decode(wire.entries) as [string, unknown][]);
+      case "json":
+        return handles.adopt(id, wire.value as object);
       case "date":
         return new Date(decode(wire.time) as number);
       case "map":

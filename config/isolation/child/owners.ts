@@ -1,9 +1,10 @@
 // Knows whose code is running in the child: every timer, socket and promise belongs to the run or the file that created it.
-import { createHook, executionAsyncResource } from "node:async_hooks";
+import { AsyncLocalStorage, createHook, executionAsyncResource } from "node:async_hooks";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { explain, LightsoutError, RunLostError } from "#events";
 import { RunEnd } from "#events/runtime/control.ts";
 import { siteLocationOf, withFrame } from "#events/runtime/run/faults.ts";
+import type { Within } from "../bridge.ts";
 import type { Culprit, Note } from "../protocol.ts";
 import type { Watchdog } from "./watchdog.ts";
 
@@ -14,7 +15,7 @@ export interface Owner extends Culprit {
   allowedMs?: number;
   /** Set while it is a run that can still fail. */
   fail?: ((error: unknown) => void) | undefined;
-  /** It is a run that has failed or was given up. Its code may go on, but can no longer use a port. */
+  /** It is a run that has failed or was given up. Its code may go on, but its ports refuse every call. */
   isStopped?: boolean;
   /** How many of its calls of the server are open, and may be. */
   readonly calls: { open: number; readonly max: number };
@@ -24,7 +25,10 @@ export interface Owner extends Culprit {
 
 export interface Owners {
   within<Value>(owner: Owner, work: () => Value): Value;
-  capture(): <Value>(work: () => Value) => Value;
+  /** Returns a function that runs work for the present owner, or for its caller if there is none. */
+  captureOwner(): Within;
+  /** Like `captureOwner`, and also restores every `AsyncLocalStorage`, as a callback in one process would see it. */
+  capture(): Within;
   /** Says that the owner's step or timeout has changed. */
   update(owner: Owner): void;
   limitCalls(call: () => unknown): unknown;
@@ -102,17 +106,28 @@ export function createOwners(watchdog: Watchdog, send: (note: Note) => void): Ow
     },
   }).enable();
 
+  const captureOwner = (): Within => {
+    const owner = current;
+    return (work) => within(owner ?? current, work);
+  };
+
   return {
     within,
+    captureOwner,
     capture() {
-      const owner = current;
-      return (work) => within(owner, work);
+      const asOwner = captureOwner();
+      const withStorages = AsyncLocalStorage.snapshot();
+      // Entering the snapshot changes the owner, so the outer call restores the present one.
+      return (work) => within(current, () => withStorages(() => asOwner(work)));
     },
     update: announce,
     limitCalls(call) {
       if (!current) return call();
       const { calls, isStopped } = current;
-      if (isStopped) throw new LightsoutError("LO_RUN_ENDED", "the run has ended, so its code can no longer use steps and ports");
+      if (isStopped)
+        throw new LightsoutError("LO_RUN_ENDED", "the run has ended, so its steps and ports can no longer be used", {
+          hint: "Use the ports that each run is given, and do not keep them for later runs",
+        });
       if (calls.open >= calls.max)
         throw new LightsoutError("LO_FUNCTION", `${calls.max} calls of ports are open at once`, { hint: "Await each call" });
       const result = call();

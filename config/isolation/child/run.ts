@@ -1,27 +1,16 @@
 // Runs a handler in the child, and turns each mistake that would end or block a process into a failure of its run.
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Duration, isDuration, isObject, LightsoutError, milliseconds, type Step } from "#events";
+import { type Duration, isDuration, isObject, LightsoutError, milliseconds } from "#events";
 import { siteLocationOf, withFrame } from "#events/runtime/run/faults.ts";
 import { watchMissing } from "#events/runtime/run/unlisted-ports.ts";
 import { portNames } from "#functions/define.ts";
 import type { ChildApi, RunRequest } from "../protocol.ts";
+import { withKeptMachines } from "./inventory.ts";
 import type { Owner, Owners } from "./owners.ts";
+import { withJsonResults } from "./results.ts";
 
 /** How many calls of ports may be open at once, at least. Without a limit, a loop that awaits nothing would flood a BMC. */
 export const minOpenCalls = 1000;
-
-let machines: { readonly inventoryId: number; readonly list: ReturnType<Inventory["machines"]> } | undefined;
-
-/** Thousands of machines take long to copy, and the server does nothing else meanwhile. */
-function withKeptMachines(inventory: Inventory, inventoryId: number): Inventory {
-  return {
-    ...inventory,
-    machines() {
-      if (machines?.inventoryId !== inventoryId) machines = { inventoryId, list: inventory.machines() };
-      return machines.list;
-    },
-  };
-}
 
 /** The longest `timeout` among the arguments of a step. */
 const timeoutOf = (args: readonly unknown[]): number =>
@@ -57,12 +46,11 @@ function watchSteps(remote: object, owner: Owner, owners: Owners): WatchedSteps 
 }
 
 export async function runEntry(
-  { abandoned, context, file, inventoryId, machineCount, missedPort }: RunRequest,
+  { abandoned, context: fetchContext, file, inventoryId, machineCount, missedPort, run }: RunRequest,
   entry: (context: never) => unknown,
   owners: Owners,
 ): ReturnType<ChildApi["run"]> {
   const { promise: failed, reject: fail } = Promise.withResolvers<never>();
-  const { run } = (context.step as Step).self;
   const calls = { open: 0, max: Math.max(minOpenCalls, 4 * machineCount) };
   const owner: Owner = { file, run, calls, resources: [] };
   owner.fail = (error) => {
@@ -72,7 +60,8 @@ export async function runEntry(
   const abandon = (): void => owner.fail?.(abandoned.reason);
   abandoned.addEventListener("abort", abandon);
 
-  const steps = watchSteps(context.step, owner, owners);
+  const context = owners.within(owner, fetchContext);
+  const steps = watchSteps(withJsonResults(context.step), owner, owners);
   const { inventory } = context.ports as { readonly inventory?: Inventory };
   const listed = { ...context.ports, ...(inventory && { inventory: withKeptMachines(inventory, inventoryId) }) };
   const ports = watchMissing(listed, (name) => portNames.includes(name) && missedPort(name));
