@@ -5,7 +5,7 @@ import { LightsoutError, shellWord } from "#events";
 import { FileError, orFileError } from "../../files/error.ts";
 import { readTextSync } from "../../files/read.ts";
 import { parseOneDocument } from "../../files/yaml.ts";
-import { record, strings, text } from "./spec.ts";
+import { record, text } from "./spec.ts";
 
 /** The talosconfig, as a file or as text. `context` selects one of its contexts; the default is the current context. */
 export interface TalosconfigSource {
@@ -14,11 +14,9 @@ export interface TalosconfigSource {
   readonly context?: string;
 }
 
-/** One context of a talosconfig, with what TLS needs. The key is a secret. */
+/** One context of a talosconfig, with what TLS needs. The key is a secret. Its endpoints are unused: each machine is asked directly. */
 export interface Talosconfig {
   readonly context: string;
-  /** Never empty. As written: host or address, with or without a port. */
-  readonly endpoints: readonly string[];
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
@@ -66,11 +64,6 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
       "Use a talosconfig with a client certificate of the cluster itself",
     );
   }
-  const target = text(context.target);
-  const endpoints = strings(context.endpoints).concat(target ? [target] : []);
-  if (endpoints.length === 0) {
-    fail(`its context ${name} has no endpoints`, `Set the control planes with: ${command} endpoint <address> …`);
-  }
   const pem = (key: "ca" | "crt" | "key") => {
     const decoded = Buffer.from(text(context[key]) ?? "", "base64").toString("latin1");
     return decoded.includes("-----BEGIN ")
@@ -83,7 +76,6 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   const roles = ((subject as string | undefined) ?? "").split("\n").flatMap((line) => (line.startsWith("O=") ? [line.slice(2)] : []));
   const talosconfig = {
     context: name,
-    endpoints,
     ca,
     cert,
     key,

@@ -22,22 +22,24 @@ function fault(text: string, context?: string): LightsoutError {
 }
 
 test("reads a talosconfig with its Ed25519 key, roles and expiry date", () => {
-  const { context, endpoints, key, roles, expiresAt } = loadTalosconfig({ text: authority.talosconfig(["os:operator", "os:etcd:backup"]) });
-  expect({ context, endpoints, roles }).toEqual({ context: "lab", endpoints: ["127.0.0.1"], roles: ["os:operator", "os:etcd:backup"] });
+  const { context, key, roles, expiresAt } = loadTalosconfig({ text: authority.talosconfig(["os:operator", "os:etcd:backup"]) });
+  expect({ context, roles }).toEqual({ context: "lab", roles: ["os:operator", "os:etcd:backup"] });
   expect(key).toMatch(/^-----BEGIN PRIVATE KEY-----/);
   expect(Math.round((expiresAt - Date.now()) / 86_400_000)).toBe(365);
 });
 
-test("can use another context than the current one, and the endpoint of an old file", () => {
+test("can use another context than the current one", () => {
   const two = good.replace("contexts:\n", "contexts:\n    empty:\n        endpoints: []\n");
   expect(loadTalosconfig({ text: two }).context).toBe("lab");
-  const old = good.replace(/endpoints:\n.*\n/, "target: 10.0.0.1\n");
-  expect(loadTalosconfig({ text: old }).endpoints).toEqual(["10.0.0.1"]);
   expect(fault(two, "empty")).toMatchObject({
     code: "LO_CONFIG",
-    message: "the talosconfig: its context empty has no endpoints",
-    hint: "Set the control planes with: talosctl config endpoint <address> …",
+    message: "the talosconfig: the ca of its context empty is not a base64-encoded PEM",
+    hint: expect.stringContaining("talosctl config new"),
   });
+});
+
+test.each(["endpoints: []", "target: 10.0.0.1", ""])("needs no endpoints, which talosctl gen config leaves empty: %j", (line) => {
+  expect(loadTalosconfig({ text: good.replace(/endpoints:\n.*\n/, `${line}\n`) })).toEqual(loadTalosconfig({ text: good }));
 });
 
 describe("an error names the problem and the fix, and shows no secret", () => {
@@ -46,7 +48,6 @@ describe("an error names the problem and the fix, and shows no secret", () => {
     ["a list", "- a\n- b\n", "is not a talosconfig"],
     ["no current context", good.replace("context: lab", "context: ''"), "has no current context"],
     ["an unknown context", good.replace("context: lab", "context: prod"), "has no context prod"],
-    ["no endpoints", good.replace(/endpoints:\n.*\n/, "endpoints: []\n"), "its context lab has no endpoints"],
     ["no key", good.replace(/ {8}key: .*\n/, ""), "the key of its context lab is not a base64-encoded PEM"],
     [
       "an invalid crt",
@@ -78,12 +79,12 @@ test("an error names the file and the command", async () => {
   onTestFinished(() => rm(folder, { recursive: true }));
   const file = join(folder, "config");
   expect(() => loadTalosconfig({ file })).toThrow(`${file}: cannot be read (ENOENT)`);
-  await writeFile(file, good.replace(/endpoints:\n.*\n/, "endpoints: []\n"));
+  await writeFile(file, good.replace(/crt: .*/, "crt: none"));
   const make = () => createTalos({ talosconfig: { file }, addressOf: () => undefined, clock: systemClock });
   expect(make).toThrow(
     expect.objectContaining({
-      message: `${file}: its context lab has no endpoints`,
-      hint: expect.stringContaining(`--talosconfig ${file} config endpoint`),
+      message: `${file}: the crt of its context lab is not a base64-encoded PEM`,
+      hint: expect.stringContaining(`--talosconfig ${file} config new`),
     }),
   );
 });
@@ -128,7 +129,7 @@ test("returns a configuration or LO_CONFIG, whatever the file contains", () => {
   fc.assert(
     fc.property(damaged, (text) => {
       try {
-        expect(loadTalosconfig({ text }).endpoints.length).toBeGreaterThan(0);
+        expect(loadTalosconfig({ text }).cert).toContain("BEGIN CERTIFICATE");
       } catch (error) {
         expect(error).toMatchObject({ code: "LO_CONFIG" });
       }
