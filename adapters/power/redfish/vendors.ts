@@ -47,8 +47,10 @@ export interface Quirks {
   };
   /** Where the system counts its boots. */
   readonly bootCounter?: readonly string[];
-  /** The places where the UpdateService may report what it is doing. */
-  readonly updating?: readonly (readonly string[])[];
+  /** Where the UpdateService reports what it is doing, if that is not an `UpdateStatus` under `Oem`. */
+  readonly updating?: readonly string[];
+  /** An update may show only in the state of the UpdateService, and get no task. */
+  readonly updatesWithoutTask?: true;
   /** Where the UpdateService links to its queue of updates. */
   readonly updateQueue?: readonly string[];
   /** Where a task reports the state of its job. */
@@ -117,7 +119,8 @@ const hpe: Quirks = {
     complete: ["InPostDiscoveryComplete"],
     ended: ["FinishedPost", "PowerOff"],
   },
-  updating: [["Oem", "Hpe", "State"]],
+  updating: ["Oem", "Hpe", "State"],
+  updatesWithoutTask: true,
   updateQueue: ["Oem", "Hpe", "UpdateTaskQueue"],
 };
 
@@ -195,7 +198,7 @@ const openbmc: Quirks = {
  * - PATCH needs If-Match (gofish issue 171; smart-proxy pull 930). Weak ETags are rejected, and Gigabyte accepts only the bare form (sushy
  *   `_etag_handler`; github.com/ansible-collections/community.general/pull/6434).
  * - System and manager are both called `Self`; the SEL belongs to the manager.
- * - A flash shows in UpdateStatus (Cray-HPE/hms-firmware-action, updateScheduler.go). A DGX H100 has it under Oem.Ami.
+ * - A flash shows in UpdateStatus (Cray-HPE/hms-firmware-action, updateScheduler.go). Its place under Oem differs between products.
  */
 const ami: Quirks = {
   vendor: "ami",
@@ -205,10 +208,7 @@ const ami: Quirks = {
   bootSendAll: false,
   cd: ["Cd", "UsbCd"],
   logs: ["SEL", "EventLog"],
-  updating: [
-    ["Oem", "AMIUpdateService", "UpdateInformation", "UpdateStatus"],
-    ["Oem", "Ami", "UpdateStatus"],
-  ],
+  updatesWithoutTask: true,
 };
 
 /**

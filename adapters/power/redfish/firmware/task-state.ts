@@ -1,4 +1,4 @@
-import { present } from "#events";
+import { isObject, present } from "#events";
 import { type Fields, fields, link, list, numeric, text } from "../../fields.ts";
 import type { FirmwareTask } from "../../firmware/port.ts";
 import { idOf } from "../paths.ts";
@@ -84,9 +84,19 @@ const rawOf = (word = "no state", message = ""): string => withoutSecret(message
 /** The start of the id of a task that stands for the state of the UpdateService. */
 export const serviceTaskId = "update-service";
 
+/** How many levels below `Oem` a status is looked for. The deepest known one is at the third. */
+const maxDepth = 8;
+
+/** Every `UpdateStatus` in a value. Each product with AMI's firmware has it in another place, and not all of them name AMI. */
+function updateStatusesIn(value: unknown, depth = maxDepth): string[] {
+  if (depth === 0 || !(isObject(value) || Array.isArray(value))) return [];
+  return [text(value, "UpdateStatus") ?? [], ...Object.values(value).map((inner) => updateStatusesIn(inner, depth - 1))].flat();
+}
+
 /** What the UpdateService says that it is doing. */
-export function serviceStateOf(updates: Fields, system: Fields, { updating = [] }: Quirks): string | undefined {
-  const own = updating.map((path) => text(updates, ...path)).find((word) => word !== undefined);
+export function serviceStateOf(updates: Fields, system: Fields, { updating }: Quirks): string | undefined {
+  const said = [(updating && text(updates, ...updating)) ?? [], updateStatusesIn(fields(updates, "Oem"))].flat();
+  const own = said.find((words) => stateOfService(words) === "running") ?? said[0];
   const isUpdating = [updates, system].some((resource) => text(resource, "Status", "State") === "Updating");
   return isUpdating && stateOfService(own) !== "running" ? "Updating" : own;
 }
@@ -95,14 +105,14 @@ export function serviceStateOf(updates: Fields, system: Fields, { updating = [] 
 function stateOfService(words: string | undefined): State | undefined {
   if (words === undefined || /^(idle|none|ready)\b/i.test(words)) return undefined;
   if (/fail|error|abort|cancel/i.test(words)) return "failed";
-  return /^(complete|success)/i.test(words) ? "done" : "running";
+  return /^(complete|success|done\b)/i.test(words) ? "done" : "running";
 }
 
 /** iLO and AMI have a state in place of a task. It rests at the result of the last update, so each state counts as another task. */
 export function serviceTaskOf(words: string | undefined, updates: Fields, { updating = [] }: Quirks): FirmwareTask | undefined {
   const state = stateOfService(words);
   if (state === undefined) return undefined;
-  const details = fields(updates, ...(updating[0]?.slice(0, -1) ?? []));
+  const details = fields(updates, ...updating.slice(0, -1));
   return {
     id: `${serviceTaskId}/${state}`,
     kind: "update",

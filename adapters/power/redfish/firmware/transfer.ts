@@ -69,7 +69,7 @@ export async function pull(acting: Acting, transfer: Transfer, downloads: Downlo
   }
   await awaitDownload(acting, transfer, download, receipt.task);
   // Only now is the state of the UpdateService about this update, and not the previous one.
-  return service.quirks.updating && !receipt.task ? { ...receipt, task: { id: serviceTaskId } } : receipt;
+  return service.quirks.updatesWithoutTask && !receipt.task ? { ...receipt, task: { id: serviceTaskId } } : receipt;
 }
 
 /** Returns when the BMC has the image, or its task has stopped running. */

@@ -90,8 +90,17 @@ test.each([
 
 test.each([
   ...["Preparing", "Downloading", "VerifyingFirmware", "Flashing", "Unfamiliar"].map((status) => [status, true] as const),
-  ...["", null, "Completed", "Failed when Preparing Flash Device Area."].map((status) => [status, false] as const),
+  ...["", null, "Completed", "Done", "Failed when Preparing Flash Device Area."].map((status) => [status, false] as const),
 ])("with AMI's status %j, a flash is running: %s", async (UpdateStatus, isRunning) => {
   for (const Oem of [{ AMIUpdateService: { UpdateInformation: { UpdateStatus } } }, { Ami: { UpdateStatus } }])
     expect((await activityOf("AMI", { UpdateService: { Oem } })).firmwareUpdate).toBe(isRunning);
+});
+
+test.each([
+  ["AMI", { AMIUpdateService: { UpdateStatus: "Flashing" } }],
+  ["HPE", { AMIUpdateService: { UpdateStatus: "Flashing" } }],
+  ["Lenovo", { UpdateStatus: "Flashing" }],
+  ["Contoso", { UpdateStatus: "Done", Parts: [{ UpdateStatus: "Flashing" }] }],
+])("a flash on a BMC of %s is found in the Oem %j", async (vendor, Oem) => {
+  expect((await activityOf(vendor, { UpdateService: { Oem } })).firmwareUpdate).toBe(true);
 });
