@@ -37,6 +37,10 @@ export interface Password {
 /** The pause after each rejection in a row. Some BMCs lock an account at the third failure in a minute, others at the fifth in ten. */
 const pausesMs: readonly number[] = [0, minuteMs, 5 * minuteMs];
 const longestPauseMs = 15 * minuteMs;
+
+/** How long no login is tried after this many rejections in a row. */
+export const pauseAfter = (failures: number): number => (failures === 0 ? 0 : (pausesMs[failures - 1] ?? longestPauseMs));
+
 /** A file's password that has never worked is retried after these times, because the BMC may get it later than the file. */
 const retriesMs: readonly number[] = [15 * minuteMs, 120 * minuteMs];
 
@@ -54,7 +58,7 @@ export function createPassword(source: PasswordSource & { readonly clock: Clock 
   let previous: string | undefined;
   let file: Reread | undefined;
 
-  const isPaused = (): boolean => failures > 0 && clock.mono() - failedAt < (pausesMs[failures - 1] ?? longestPauseMs);
+  const isPaused = (): boolean => failures > 0 && clock.mono() - failedAt < pauseAfter(failures);
 
   const renew = (): boolean => {
     file = rereadPassword?.();

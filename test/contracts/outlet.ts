@@ -25,10 +25,13 @@ export const outletSecret = "s3cret&p4ss=+w0rd";
 export const secretReference = `\${env:OUTLET}`;
 
 /** Opens entries of `mains:` as Lightsout does, for the machines `m0`, `m1` and so on. */
-export function openOutlets(entries: readonly object[], { secret = outletSecret, timeoutMs = 5000 } = {}): OpenOutlet[] {
+export function openOutlets(
+  entries: readonly object[],
+  { secret = outletSecret, timeoutMs = 5000, clock = systemClock } = {},
+): OpenOutlet[] {
   const text = JSON.stringify({ machines: entries.map((mains, index) => ({ name: `m${index}`, mains })) });
   const { machines } = parseConfig(text, { file: "lightsout.yaml", folder: "/", env: { OUTLET: secret } });
-  const mains = createMains({ machines, clock: systemClock, timeoutMs });
+  const mains = createMains({ machines, clock, timeoutMs });
   return machines.flatMap(({ name }) => mains.outlets(name));
 }
 

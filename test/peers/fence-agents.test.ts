@@ -2,16 +2,19 @@
 
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { systemClock } from "#events";
 import { writeProgram } from "#test/adapters/power/scripts.ts";
 import { mainsPermit, openOutlet, outletContract, outletSecret, secretReference, showsSecret } from "#test/contracts/outlet.ts";
 import { failure } from "#test/contracts/power/rig.ts";
 import { shellBlocks } from "#test/docs/pages.ts";
+import { createHost } from "#test/lab/host.ts";
+import { createRedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { startWebService } from "#test/lab/web-service.ts";
 import { inBootedHost } from "./booted-host.ts";
 import { startIpmiSim } from "./ipmi-sim.ts";
 import { peer } from "./peer.ts";
 
-const [dummy, ipmilan, ifmib, ovh, eaton] = ["dummy", "ipmilan", "ifmib", "ovh", "eaton_snmp"].map((name) =>
+const [dummy, ipmilan, ifmib, ovh, apc, redfish] = ["dummy", "ipmilan", "ifmib", "ovh", "apc_snmp", "redfish"].map((name) =>
   peer(`fence_${name}`, "fence-agents"),
 );
 const [ipmiSim, ipmitool, curl] = [peer("ipmi_sim", "openipmi"), peer("ipmitool"), peer("curl")];
@@ -93,11 +96,19 @@ describe.skipIf(!ipmilan || !ipmiSim || !ipmitool)("fence_ipmilan in front of ip
   });
 });
 
+test.skipIf(!redfish)("with ssl_insecure: false, fence_redfish sends no password to a device with an untrusted certificate", async () => {
+  const [clock, login] = [systemClock, { user: "root", password: outletSecret }];
+  const bmc = await createRedfishBmc({ host: createHost({ name: "w1", clock }), clock, personality: "dell", ...login });
+  onTestFinished(() => bmc.close());
+  const keys = { program: redfish, address: "127.0.0.1", port: bmc.port, user: "root", password: secretReference };
+  await expect(open({ ...keys, options: { ssl_insecure: false } }).state()).rejects.toThrow(/SSL|certificate|HTTPSConnectionPool/i);
+});
+
 // Only their metadata is read, for which they get no address.
 test.skipIf(!dummy).for([
   ["a fabric agent", ifmib, {}, ["the agent cuts storage or network, not power"]],
   ["an agent without status", ovh, {}, ["the agent has no action status"]],
-  ["the agent of the guide", eaton, { address: "127.0.0.1", plug: 3, options: { community: secretReference } }, []],
+  ["the agent of the guide", apc, { address: "127.0.0.1", plug: 3, options: { community: secretReference } }, []],
 ] as const)("doctor judges %s under another name", async ([, agent, keys, expected]) => {
   const program = writeProgram("").at("renamed");
   symlinkSync(agent ?? "", program);

@@ -16,6 +16,8 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   readonly tlsPort?: number;
   /** The keys of `mains`, except `kind`. A key that is neither optional nor has a default must be given. */
   readonly keys: Keys;
+  /** It reports a rejected login like any other error, so readings that keep failing are paused. */
+  readonly hidesRejections?: true;
   /** Finds values that are valid by themselves, but not for this kind. */
   misfits?(settings: OutletSettings<Keys>): readonly Misfit[];
   /** Names the outlet within its device, such as `outlet 5`. Empty for the first one of a plug. */

@@ -5,6 +5,7 @@ import { createGovernor, type Governor } from "../governor.ts";
 import type { Receipt } from "../port.ts";
 import { type OutletDriver, type Shared, wrongLogin } from "./driver.ts";
 import { type AnyOutlet, deviceOf, outletDrivers, outletName, outletPort } from "./drivers.ts";
+import { createLoginPause, type LoginPause } from "./login-pause.ts";
 import type { Outlet, OutletAbout } from "./port.ts";
 
 export interface OpenOutlet extends Outlet {
@@ -18,6 +19,8 @@ export interface OpenOutlet extends Outlet {
 interface Login extends Shared {
   /** A `rejected` login is not sent again, because devices block whoever keeps trying. */
   is: "unproven" | "accepted" | "rejected";
+  /** Present if it has a secret, and its driver cannot recognize a rejection. */
+  readonly pause: LoginPause | undefined;
 }
 
 /** What the outlets of one plug, PDU or Home Assistant share. */
@@ -45,22 +48,24 @@ export function createOutlets(options: {
     const spacingMs = settings.spacing === undefined ? 0 : milliseconds(settings.spacing);
     const device = devices.get(key) ?? { governor: createGovernor({ machine: where, clock, spacingMs }), logins: new Map() };
     devices.set(key, device);
-    return openOutlet(machine, settings, device, timeoutMs);
+    return openOutlet(machine, settings, device, loginAt(device, settings, clock), timeoutMs);
   };
 }
 
-function loginAt({ logins }: Device, settings: AnyOutlet): Login {
-  const given = Object.entries(settings).filter(([key, value]) => value instanceof Secret || key === "user" || key === "auth");
+function loginAt({ logins }: Device, settings: AnyOutlet, clock: Clock): Login {
+  const driver: OutletDriver = outletDrivers[settings.kind];
+  const all = Object.entries({ ...("options" in settings && settings.options), ...settings });
+  const given = all.filter(([key, value]) => value instanceof Secret || key === "user" || key === "auth");
   const key = JSON.stringify(given.map(([key, value]) => [key, value instanceof Secret ? value.reveal() : value]));
-  const login = logins.get(key) ?? { is: "unproven", forbidden: new Set(), meters: new Map() };
+  const pause = driver.hidesRejections && given.some(([, value]) => value instanceof Secret) ? createLoginPause(clock) : undefined;
+  const login = logins.get(key) ?? { is: "unproven", pause, forbidden: new Set(), meters: new Map() };
   logins.set(key, login);
   return login;
 }
 
-function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeoutMs: number | undefined): OpenOutlet {
+function openOutlet(machine: string, settings: AnyOutlet, device: Device, login: Login, timeoutMs: number | undefined): OpenOutlet {
   const target = outletName(settings);
   const driver: OutletDriver = outletDrivers[settings.kind];
-  const login = loginAt(device, settings);
   const relay = driver.open({ ...settings, port: outletPort(settings) }, { target, timeoutMs }, login);
 
   const turn = <Result>(operation: string, signal: AbortSignal | undefined, work: () => Promise<Result>) =>
@@ -103,8 +108,12 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
     };
 
   const readState = async (signal: AbortSignal | undefined) => {
-    const status = await relay.state(signal);
+    const status = await relay.state(signal).catch((error: unknown) => {
+      if (error instanceof DeviceError && error.code === "LO_BMC_REFUSED") login.pause?.failed(target, error);
+      throw error;
+    });
     login.is = "accepted";
+    login.pause?.worked(target);
     return status;
   };
 
@@ -132,6 +141,8 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
     name: target,
     // The state of another device must not count as proof.
     state: read("read state", async (signal) => {
+      // Only readings pause. A switch is rare, and a machine may be waiting for its power.
+      login.pause?.requireOver(target, "read state");
       await checkDevice("read state", signal);
       return readState(signal);
     }),

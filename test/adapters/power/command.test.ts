@@ -1,6 +1,6 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { explain, GateClosedError } from "#events";
+import { explain, GateClosedError, systemClock } from "#events";
 import {
   mainsPermit,
   openOutlet,
@@ -87,6 +87,83 @@ describe("the program", () => {
   it("is not asked for a meter or an id", async () => {
     const script = whileOn("");
     expect([await open(script).watts(), await open(script).deviceId(), actionsOf(script)]).toEqual([undefined, undefined, []]);
+  });
+});
+
+describe("an option that is turned off", () => {
+  const options = { ssl_insecure: false, "use-sudo": "No", notls: "off", verbose: 0, lanplus: false, cipher: 0 };
+  const passed = ({ lines }: Script) => lines("input").filter((line) => !/^(action|retry_on)=/.test(line));
+  const parameter = (name: string, content: string) => `<parameter name="${name}"><content ${content}/></parameter>`;
+  const metadata = [
+    parameter("notls", 'type="boolean"'),
+    parameter("verbose", 'type="boolean" default="0"'),
+    parameter("lanplus", 'type="boolean" default="1"'),
+    parameter("cipher", 'type="string"'),
+  ].join("");
+  const write = () =>
+    writeProgram(`#!/bin/sh
+tee -a $HERE/input | grep -c action=metadata > /dev/null && echo '<resource-agent><parameters>${metadata}</parameters></resource-agent>' && exit
+echo "Status: ON"`);
+
+  it("is left out for an agent if it is a flag that is off by default", async () => {
+    const script = write();
+    symlinkSync(script.program, script.at("fence_test"));
+    const outlet = open({ ...script, program: script.at("fence_test") }, { options });
+    await outlet.state();
+    expect(passed(script)).toEqual(["lanplus=false", "cipher=0"]);
+    await outlet.state();
+    expect(actionsOf(script)).toEqual(["metadata", "status", "status"]);
+  });
+
+  it("is passed to a script, unless its presence gives up a protection", async () => {
+    const script = write();
+    await open(script, { options }).state();
+    expect([actionsOf(script), passed(script)]).toEqual([["status"], ["notls=off", "verbose=0", "lanplus=false", "cipher=0"]]);
+  });
+});
+
+describe("readings that keep failing", () => {
+  /** `poll` reads every outlet once, a minute after the last time. */
+  function start(plugs: readonly string[], keys: object = { password: secretReference }) {
+    const script = writeScript(
+      '[ -e $HERE/works ] && [ $plug = good ] || { echo "Unable to connect/login" >&2; exit 1; }; echo "Status: ON"',
+    );
+    let now = 0;
+    const entries = plugs.map((plug) => ({ kind: "command", program: script.program, address: "pdu", plug, ...keys }));
+    const outlets = openOutlets(entries, { timeoutMs: 60_000, clock: { ...systemClock, mono: () => now } });
+    const poll = async (times: number) => {
+      let answers: string[] = [];
+      for (let left = times; left > 0; left -= 1) {
+        now += 60_000;
+        answers = [];
+        for (const outlet of outlets) answers.push(await outlet.state().then(({ state }) => state, explain));
+      }
+      return answers;
+    };
+    return { outlets, poll, logins: () => actionsOf(script).length, fix: () => writeFileSync(script.at("works"), "") };
+  }
+
+  it.each([{ password: secretReference }, { options: { token: secretReference } }])("pause with %j, and say why", async (keys) => {
+    const { fix, logins, poll } = start(["good", "2", "3"], keys);
+    expect((await poll(10))[0]).toMatch(/paused for .* can lock the account.*Unable to connect\/login.*reload/);
+    expect(logins()).toBe(4);
+    fix();
+    expect([(await poll(12))[0], logins() > 4]).toEqual(["on", true]);
+  });
+
+  it("do not pause a switch, or without a secret", async () => {
+    const [locked, open] = [start(["good"]), start(["good"], {})];
+    await Promise.all([locked.poll(5), open.poll(5)]);
+    expect([locked.logins(), open.logins()]).toEqual([3, 5]);
+    locked.fix();
+    expect([(await locked.outlets[0]?.on(mainsPermit("mains-on")))?.did, await locked.poll(1)]).toEqual(["already", ["on"]]);
+  });
+
+  it("for wrong plugs do not stop the other outlets of the device", async () => {
+    const { fix, poll } = start(["1", "2", "good"]);
+    fix();
+    await poll(1);
+    for (let round = 0; round < 3; round += 1) expect((await poll(1))[2]).toBe("on");
   });
 });
 

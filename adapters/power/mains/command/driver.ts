@@ -5,8 +5,8 @@ import { createSlots } from "#events/runtime/context.ts";
 import { Secret } from "../../../values.ts";
 import type { PowerStatus } from "../../port.ts";
 import type { OutletDriver, Relay, RelayOptions } from "../driver.ts";
-import { keys, misfits, type Parameter, parametersOf, revealed, type Settings } from "./keys.ts";
-import { compareWithMetadata } from "./metadata.ts";
+import { isNegative, keys, misfits, normalName, type Parameter, parametersOf, revealed, type Settings, selectorsOf } from "./keys.ts";
+import { compareWithMetadata, flagsOffByDefault } from "./metadata.ts";
 import { type Ended, runProgram } from "./run.ts";
 import { whyNotStarted } from "./start-failure.ts";
 
@@ -19,17 +19,26 @@ const statusRule =
   'A script gets action=status on its standard input. It must print "Status: ON" and exit with 0, or "Status: OFF" and exit with 2';
 const timeoutRule = "A script needs a shorter timeout of its own, so that it can print why the device does not respond";
 
+const pauseRule = "A wrong password looks like any other failure, so Lightsout pauses its readings if they keep failing";
+
+/** Flags that give up a protection. They are off by default in every agent, so that need not be read from its metadata. */
+const riskyFlags: readonly string[] = ["ssl_insecure", "use_sudo"];
+
 /** A fence agent, or a script that speaks the same protocol. */
 export const command: OutletDriver<typeof keys> = {
   name: "A command outlet",
   keys,
   misfits,
-  which({ address, options = {}, plug, program }) {
+  hidesRejections: true,
+  which(settings) {
+    const { address, options = {}, plug, program } = settings;
     const outlet = plug === undefined ? [] : [`outlet ${plug.replace(/^0+(?=\d+$)/, "")}`];
-    if (address !== undefined) return outlet.join();
+    const named = [...selectorsOf(settings), ...outlet].join(" ");
+    if (address !== undefined) return named;
+    if (plug !== undefined) return `${basename(program)} ${named}`;
     // Without an address and a plug, only the options tell outlets apart. JSON has no secrets.
-    const settings = JSON.stringify([program, Object.entries(options).toSorted()]);
-    return `${basename(program)} ${outlet[0] ?? createHash("sha256").update(settings).digest("hex").slice(0, 8)}`;
+    const all = JSON.stringify([program, Object.entries(options).toSorted()]);
+    return `${basename(program)} ${createHash("sha256").update(all).digest("hex").slice(0, 8)}`;
   },
   isUnmetered: () => true,
   open,
@@ -38,7 +47,8 @@ export const command: OutletDriver<typeof keys> = {
 function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: RelayOptions): Relay {
   const { program } = settings;
   const parameters = parametersOf(settings);
-  const lines = ["retry_on=0", ...parameters.map(({ name, value }) => `${name}=${revealed(value)}`)];
+  const hasSecret = parameters.some(({ value }) => value instanceof Secret);
+  let lines: readonly string[] | undefined;
 
   /** Outlets whose last reading failed have their own slots, so that dead devices do not delay the others. */
   let pool: "failing" | undefined;
@@ -60,24 +70,49 @@ function open(settings: Settings, { target, timeoutMs = defaultTimeoutMs }: Rela
     const how = status === "timeout" ? "timed out" : typeof status === "number" ? `exited with ${status}` : `was killed by ${status}`;
     const output = summaryOf(`${ended.output}\n${ended.errors}`, parameters);
     const message = output === "" ? `${program} ${how}, and printed nothing` : `${program} ${how}: ${output}`;
-    // Agents report a wrong password like a device that is down, so no failure counts as a rejected login.
+    // Agents report a wrong password like a device that is down, so no failure counts as a rejected login. See `hidesRejections`.
     return new DeviceError(status === "timeout" ? "LO_BMC_TIMEOUT" : "LO_BMC_REFUSED", { target, operation, effect }, message, { hint });
+  };
+
+  const readFlags = async (signal: AbortSignal | undefined): Promise<string[]> => {
+    const ended = await run("read metadata", "metadata", [], signal);
+    // A program that was killed has not said whether it has flags.
+    if (typeof ended.status === "number") return await flagsOffByDefault(ended.output);
+    pool = "failing";
+    throw failure("read metadata", "none", ended, "Check that the agent answers action=metadata");
+  };
+
+  /**
+   * Many agents test only whether a flag is present, so one that is turned off is left out. A flag that is on by default, a value such as
+   * `cipher=0`, and the options of a script are passed as they are.
+   */
+  const inputLines = async (signal: AbortSignal | undefined): Promise<readonly string[]> => {
+    if (lines) return lines;
+    // A script is not asked, because a careless one takes an unknown action for `off`.
+    const isAgent = basename(program).startsWith("fence_");
+    const isUnclear = parameters.some((one) => isNegative(one) && !riskyFlags.includes(normalName(one.name)));
+    const flags = [...riskyFlags, ...(isAgent && isUnclear ? await readFlags(signal) : [])];
+    const passed = parameters.filter((one) => !(isNegative(one) && flags.includes(normalName(one.name))));
+    lines = ["retry_on=0", ...passed.map(({ name, value }) => `${name}=${revealed(value)}`)];
+    return lines;
   };
 
   return {
     async state(signal) {
-      const ended = await readings.with("std", () => run("read state", "status", lines, signal), pool);
+      const ended = await readings.with("std", async () => run("read state", "status", await inputLines(signal), signal), pool);
       const status = statusIn(ended);
       pool = status ? undefined : "failing";
       if (status) return status;
       const rule = ended.status === "timeout" ? timeoutRule : statusRule;
-      throw failure("read state", "none", ended, `Check the device and the keys under mains. ${rule}`);
+      const rules = hasSecret && ended.status !== "timeout" ? `${pauseRule}. ${rule}` : rule;
+      throw failure("read state", "none", ended, `Check the device and the keys under mains. ${rules}`);
     },
     async set(on: boolean, permit: Permit) {
       const action = on ? "on" : "off";
+      const input = await inputLines(permit.signal);
       // The program is started only after the gate. If it waited for its input and Lightsout died, it would get no action.
       await permit.gate();
-      const ended = await run(`switch ${action}`, action, lines, permit.signal);
+      const ended = await run(`switch ${action}`, action, input, permit.signal);
       if (ended.status === 0) return summaryOf(ended.output, parameters) || "exit code 0";
       throw failure(`switch ${action}`, "unknown", ended, "Check the device; it may have switched anyway");
     },

@@ -5,7 +5,7 @@ import { device, direct, type OutletSettings } from "../driver.ts";
 
 // Source: github.com/ClusterLabs/fence-agents, doc/FenceAgentAPI.md and lib/fencing.py.py.
 
-const absolutePath = "an absolute path without arguments, such as /usr/sbin/fence_eaton_snmp";
+const absolutePath = "an absolute path without arguments, such as /usr/sbin/fence_apc_snmp";
 
 /** Agents whose `off` leaves the machine running, or that have no `status`. */
 const noSwitches =
@@ -25,7 +25,7 @@ export const keys = {
   address: device.address.optional(),
   user: direct.user,
   password: direct.password,
-  program: text(absolutePath, like(/^\//, "/usr/sbin/fence_eaton_snmp"), readProgram).describe(
+  program: text(absolutePath, like(/^\//, "/usr/sbin/fence_apc_snmp"), readProgram).describe(
     "For command: the absolute path of a fence agent, or of a script that speaks its protocol.",
   ),
   plug: text("the number or name of the plug", undefined, readPlug)
@@ -69,6 +69,20 @@ export const revealed = (value: Parameter["value"]): string => (value instanceof
 
 /** Agents accept `-` for `_` in a name. */
 export const normalName = (name: string): string => name.replaceAll("-", "_");
+
+/** The options with which agents choose among the outlets at one address. Others, such as timeouts, do not make another outlet. */
+const selectors: readonly string[] = ["managed", "namespace", "suborg", "switch", "systems_uri", "target", "uuid", "vmware_datacenter"];
+
+/** The options that choose the outlet, such as `switch 2`. The first PDU of a chain is the default, so it is not named. */
+export function selectorsOf({ options = {} }: Settings): string[] {
+  const given = Object.entries(options).flatMap(([name, value]) =>
+    selectors.includes(normalName(name)) && typeof value === "string" ? `${normalName(name)} ${value}` : [],
+  );
+  return given.filter((selector) => selector !== "switch 1").toSorted();
+}
+
+/** Whether the value is one of the words with which an agent's flag is turned off. */
+export const isNegative = ({ key, value }: Parameter): boolean => key.startsWith("options.") && /^(0|no|off|false)$/i.test(revealed(value));
 
 const reserved: ReadonlyMap<string, string> = new Map([
   ["action", "Lightsout chooses the action"],

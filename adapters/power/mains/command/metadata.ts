@@ -25,6 +25,14 @@ export async function compareWithMetadata(xml: string, given: readonly Parameter
   return found;
 }
 
+/** The flags that an agent's answer to `metadata` lists as off by default. Empty for any other text. */
+export async function flagsOffByDefault(xml: string): Promise<string[]> {
+  const agent = await readAgent(xml);
+  const isOff = ({ attributes }: XmlElement) => attributes.type === "boolean" && !/^(1|yes|on|true)$/i.test(attributes.default ?? "");
+  const flags = (agent ? itemsOf(agent, "parameters") : []).filter((parameter) => elementsOf(parameter).some(isOff));
+  return flags.map(({ attributes }) => normalName(attributes.name ?? ""));
+}
+
 async function readAgent(xml: string): Promise<XmlElement | undefined> {
   const { parseXml } = await import("@rgrove/parse-xml");
   try {
@@ -37,9 +45,11 @@ async function readAgent(xml: string): Promise<XmlElement | undefined> {
 
 const elementsOf = ({ children }: XmlElement): XmlElement[] => children.filter((node): node is XmlElement => node.type === "element");
 
-/** The attributes of each item of a list. */
-const listOf = (agent: XmlElement, list: string): Readonly<Record<string, string | undefined>>[] =>
+const itemsOf = (agent: XmlElement, list: string): XmlElement[] =>
   elementsOf(agent)
     .filter(({ name }) => name === list)
-    .flatMap(elementsOf)
-    .map(({ attributes }) => attributes);
+    .flatMap(elementsOf);
+
+/** The attributes of each item of a list. */
+const listOf = (agent: XmlElement, list: string): Readonly<Record<string, string | undefined>>[] =>
+  itemsOf(agent, list).map(({ attributes }) => attributes);
