@@ -7,11 +7,11 @@ import type { Template } from "../scheduling/port.ts";
 export interface NodeGroups {
   /** Lets the next `view` read the fleet again. */
   refresh(): void;
-  /** Many calls share one view. It asks no device and no API. */
+  /** Many calls share one view. It asks no device, and the API only for the storage nodes, once a minute. */
   view(): Promise<GroupsView>;
   /** Wakes `count` more machines. */
   increase(group: string, count: number, signal: AbortSignal): Promise<void>;
-  /** Cancels `count` wakes that have failed, or that have no Node yet. */
+  /** Stops counting up to `count` wakes, and cancels those that have no Node yet. Never refuses. */
   decrease(group: string, count: number, signal: AbortSignal): Promise<void>;
   /** Puts machines to sleep, or cancels their wakes. Idempotent. */
   remove(group: string, nodes: readonly NodeName[], signal: AbortSignal): Promise<void>;
@@ -27,7 +27,7 @@ export interface GroupsView {
   groupOf(node: NodeName): Group | undefined;
 }
 
-/** A pool, without the machines that never sleep. */
+/** A pool, without the machines that cluster-autoscaler may not put to sleep. */
 export interface Group {
   readonly id: string;
   readonly min: number;

@@ -57,6 +57,8 @@ export interface NodeLoad {
   readonly cordoned: boolean;
   /** Set by the annotation `cluster-autoscaler.kubernetes.io/scale-down-disabled`. */
   readonly staysAwake?: true;
+  /** cluster-autoscaler has tainted it for deletion, and may have cordoned it. */
+  readonly isScalingDown?: true;
 }
 
 /** What an empty Node offers. It is remembered while the machine sleeps. */

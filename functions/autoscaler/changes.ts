@@ -1,12 +1,11 @@
 import type { NodeName } from "#adapters/autoscaler/port.ts";
-import { bmcFailureText, listed, RefusedError, type RuntimeContext } from "#events";
+import { listed, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
-import { type Member, neverSleeps, type Pool, staysAwake, whyNotWoken } from "../fleet/fleet.ts";
-import { whyLapsed } from "../rules/drill.ts";
-import { isInGroup, type Order, type PoolState, providerIdOf, statusOf, wakeable } from "./group.ts";
+import { isInService, type Member, type Pool, staysAwake, whyNotWoken } from "../fleet/fleet.ts";
+import { isInGroup, type Order, type PoolState, providerIdOf, statusesIn, wakeable, whyLeftOut } from "./group.ts";
 
 /** The ports that the calls of cluster-autoscaler use. */
-export type Scaling = Pick<Ports, "capacity" | "history" | "inventory" | "policy" | "scheduling" | "storage">;
+export type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
 /** Changes the orders of a pool, or throws `RefusedError`. It is called again if another writer was first. */
 export type Edit = (orders: Map<string, Order>) => void;
@@ -15,10 +14,11 @@ export type Edit = (orders: Map<string, Order>) => void;
 const maxOrders = 2000;
 
 /** Orders `count` more sleepers to wake. */
-export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
+export function addWakes(seen: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
+  const { fleet, pool } = seen;
   return (orders) => {
     if (orders.size + count > maxOrders) throw new RefusedError(`at most ${maxOrders} machines of pool ${pool.name} wake at a time`);
-    const free = new Set(wakeable({ fleet, pool, orders }, ports, true).slice(0, count));
+    const free = new Set(wakeable({ ...seen, orders }, ports, true).slice(0, count));
     if (free.size < count) {
       const held = pool.members
         .filter((one) => one.state === "asleep" && !one.run && !free.has(one) && !orders.has(one.name))
@@ -30,46 +30,39 @@ export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: numb
   };
 }
 
-/** Takes back `count` wakes, first those that have failed. */
-export function withdrawWakes(pool: Pool, count: number): Edit {
+/**
+ * Takes back up to `count` wakes: those that have failed, then those without a Node, then the others. It never refuses, and takes back
+ * other people's wakes too, because cluster-autoscaler scales no pool until the size that it expects is reported.
+ */
+export function withdrawWakes(seen: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
   return (orders) => {
-    const unmet = pool.members.filter((one) => isUnmet(one, orders.get(one.name)));
-    if (unmet.length < count) throw new RefusedError(`only ${unmet.length} of ${count} wakes in pool ${pool.name} can be cancelled`);
-    const works = (one: Member) => Number(statusOf(one, orders.get(one.name))?.failure === undefined);
-    for (const member of unmet.toSorted((a, b) => works(b) - works(a)).slice(-count)) withdraw(member, orders);
+    const statusOf = statusesIn({ ...seen, orders }, ports);
+    const rank = (member: Member) => (statusOf(member)?.failure !== undefined ? 2 : member.node ? 0 : 1);
+    const waking = seen.pool.members.filter((one) => statusOf(one)?.state === "creating");
+    for (const member of waking.toSorted((a, b) => rank(a) - rank(b)).slice(-count)) withdraw(member, orders, seen.fleet.now);
   };
 }
 
-/** Orders the machines of these Nodes to sleep, or takes back their wakes. It first reads what could keep them awake. */
-export async function removeNodes(
-  { fleet, pool }: Omit<PoolState, "orders">,
-  nodes: readonly NodeName[],
-  { ports, runtime }: { readonly runtime: Pick<RuntimeContext, "claims" | "site">; readonly ports: Scaling },
-  signal: AbortSignal,
-): Promise<Edit> {
-  const members = membersNamed(nodes, pool, runtime.site);
-  const awake = members.filter(({ entry }) => !entry.asleep);
-  const storage = awake.length > 0 ? await ports.storage.nodes(signal) : undefined;
-  const busy = new Map(await Promise.all(awake.map(async (one) => [one, await whyBusy(one.name, runtime, ports)] as const)));
-  const requireMaySleep = (member: Member) => {
-    const why = busy.get(member) ?? storage?.get(member.machine.node) ?? whyItStays(member, fleet.now, ports);
-    if (why !== undefined) throw staysAwake(member.name, why, `lightsout why ${member.name}`);
-  };
+/** Orders the machines of these Nodes to sleep, or takes back their wakes. Refuses a machine that has left its group during the drain. */
+export function removeNodes(seen: Omit<PoolState, "orders">, nodes: readonly NodeName[], ports: Scaling): Edit {
+  const { fleet, pool } = seen;
+  const members = membersNamed(nodes, pool, ports.inventory.site);
   return (orders) => {
-    for (const member of members) if (isUnmet(member, orders.get(member.name))) withdraw(member, orders);
+    const statusOf = statusesIn({ ...seen, orders }, ports);
+    for (const member of members) {
+      const status = statusOf(member);
+      if (status?.state === "creating" && (status.failure !== undefined || !member.node)) withdraw(member, orders, fleet.now);
+    }
     const leaving = members.filter((one) => !isGone(one, orders.get(one.name)));
-    leaving.forEach(requireMaySleep);
-    for (const member of leaving) orders.set(member.name, { to: "sleep", at: fleet.now });
-    const left = pool.members.filter((one) => one.state === "serving" && orders.get(one.name)?.to !== "sleep").length;
+    for (const member of leaving) {
+      const why = whyLeftOut(member, seen, ports);
+      if (why !== undefined) throw staysAwake(member.name, why, `lightsout why ${member.name}`);
+      orders.set(member.name, { to: "sleep", at: fleet.now });
+    }
+    const left = pool.members.filter((one) => isInService(one) && orders.get(one.name)?.to !== "sleep").length;
     if (leaving.length > 0 && left < pool.minimum)
       throw new RefusedError(`pool ${pool.name} keeps ${pool.minimum} awake, and ${left} would be left`);
   };
-}
-
-/** Asks the store, because the fleet shows no incidents, and only the runs that switch power. */
-async function whyBusy(machine: string, { claims }: Pick<RuntimeContext, "claims">, { history }: Scaling): Promise<string | undefined> {
-  const [loss, holder] = await Promise.all([history.loss(machine), claims.holder(machine)]);
-  return loss ? "it has an open incident" : holder && `${holder.function} (run ${holder.run}) is in progress`;
 }
 
 function membersNamed(nodes: readonly NodeName[], pool: Pool, site: string): Member[] {
@@ -83,33 +76,11 @@ function membersNamed(nodes: readonly NodeName[], pool: Pool, site: string): Mem
   });
 }
 
-/** Whether a wake can be taken back without a change to the machine. A wake restores the Node before it switches anything. */
-function isUnmet(member: Member, order: Order | undefined): boolean {
-  const status = order && statusOf(member, order);
-  return status?.state === "creating" && (status.failure !== undefined || !member.node);
-}
-
 /** Whether an earlier call has removed the machine from its group. */
 const isGone = (member: Member, order: Order | undefined): boolean =>
   order ? order.to === "sleep" || order.withdrawn === true : member.state === "asleep" && isInGroup(member);
 
-function withdraw({ name }: Member, orders: Map<string, Order>): void {
-  const order = orders.get(name);
-  if (order) orders.set(name, { ...order, withdrawn: true });
-}
-
-/** Why the machine must stay awake, according to the fleet picture. The run checks again. */
-function whyItStays(member: Member, now: number, { capacity }: Scaling): string | undefined {
-  const { drill, learned, machine, node, observed, power, restricted, run, scale } = member;
-  const reasons = [
-    neverSleeps(machine, scale),
-    restricted,
-    observed && "trust is observe",
-    run && `${run.function} (run ${run.run}) is in progress`,
-    capacity.needsDrills && whyLapsed(machine, drill, power?.bmc?.identity),
-    !node?.ready && "its Node is not Ready",
-    power?.silent && `${bmcFailureText(power.silent)}, so it could not be woken again`,
-    learned.keptAwake && learned.keptAwake.until > now && learned.keptAwake.why,
-  ];
-  return reasons.find((reason) => typeof reason === "string");
+/** For somebody else's wake this stores an order that is never sent, and only keeps the machine out of its group. */
+function withdraw({ name }: Member, orders: Map<string, Order>, now: number): void {
+  orders.set(name, { to: "wake", at: now, ...orders.get(name), withdrawn: true });
 }

@@ -1,9 +1,9 @@
 import type { Group, Instance } from "#adapters/autoscaler/port.ts";
-import { milliseconds } from "#events";
+import { humanDuration, milliseconds, minuteMs } from "#events";
 import type { Ports } from "../define.ts";
-import { type Fleet, isSleep, type Member, neverSleeps, type Pool, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
+import { type Fleet, isAwake, isWake, type Member, neverSleeps, type Pool, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { idleMs } from "../scaling/down.ts";
+import { idleMs, type StorageNodes, whyItStays } from "../scaling/down.ts";
 import { place } from "../scaling/rules/placement.ts";
 import { asHost, asSleeper, cheapestFirst, wattsBudgetOf } from "../scaling/up.ts";
 
@@ -23,41 +23,86 @@ export interface PoolState {
   readonly fleet: Fleet;
   readonly pool: Pool;
   readonly orders: ReadonlyMap<string, Order>;
+  readonly storage: StorageNodes;
 }
 
-type Planning = Pick<Ports, "inventory" | "policy" | "scheduling">;
+type Planning = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling">;
+type Status = Omit<Instance, "id">;
+
+/** The default of cluster-autoscaler's `--max-node-provision-time`. */
+const usualProvisionMs = 15 * minuteMs;
 
 /** The pools that cluster-autoscaler scales. */
 export const poolsOf = ({ pools }: Fleet): Pool[] => [...pools.values()].filter(({ scale }) => scale.by === "autoscaler");
 
-/** cluster-autoscaler drains a Node before it asks to delete it, so it is not told of machines that never sleep. */
+/** Whether the machine can ever be an instance of its group. */
 export const isInGroup = ({ machine, scale }: Member): boolean => neverSleeps(machine, scale) === undefined;
 
 /** The provider id that the machine's Node has, or will get. */
 export const providerIdOf = ({ learned, name, node }: Member, site: string): string =>
   node?.template.providerId ?? learned.template?.providerId ?? `lightsout://${site}/${name}`;
 
-/** What cluster-autoscaler is told of a machine; `undefined` if it does not count as an instance. */
-export function statusOf(member: Member, order: Order | undefined): Omit<Instance, "id"> | undefined {
-  const { entry, node, run, state } = member;
-  if (!isInGroup(member) || order?.withdrawn) return undefined;
-  if (order?.to === "wake") {
-    if (state === "serving") return { state: "running" };
-    return { state: "creating", failure: order.failed ?? (waitsForPerson(run) ? `waiting for an operator: ${run?.reason}` : undefined) };
-  }
-  if (order || isSleep(run)) return node && { state: "deleting" };
-  if (state === "waking") return { state: "creating" };
-  return !entry.asleep && node?.template.providerId !== undefined ? { state: "running" } : undefined;
+/**
+ * Why cluster-autoscaler may not put an awake machine to sleep. It drains a Node before it asks to delete it, and retries a refusal in
+ * every loop, so it is not told of such a machine.
+ */
+export function whyLeftOut(member: Member, { fleet, storage }: Omit<PoolState, "orders">, { capacity }: Planning): string | undefined {
+  const { entry, hasIncident, node, observed, run, state } = member;
+  // A wake goes on for a moment after its machine serves. The size of the group must not dip meanwhile.
+  const settled = state === "serving" && isWake(run) ? { ...member, run: undefined } : member;
+  const reasons = [
+    whyItStays(settled, fleet.now, storage, capacity.needsDrills),
+    observed && "trust is observe",
+    hasIncident && "it has an open incident",
+    entry.want === "off" && "it is meant to be off",
+    !node?.ready && "its Node is not Ready",
+    node?.cordoned && !node.isScalingDown && "its Node is cordoned",
+  ];
+  return reasons.find((reason) => typeof reason === "string");
+}
+
+/** Returns a function that says what cluster-autoscaler is told of a machine; `undefined` if it is no instance. */
+export function statusesIn(poolState: PoolState, ports: Planning): (member: Member) => Status | undefined {
+  const { fleet, orders, pool } = poolState;
+  // cluster-autoscaler waits no longer than this. Then it must find a failure, or it takes the size of the group for wrong.
+  const overdueMs = Math.max(usualProvisionMs, provisionMsOf(pool, ports));
+  const isOverdue = (since: number) => fleet.now - since >= overdueMs;
+  const failureOf = ({ run }: Member, { at, failed }: Order): string | undefined => {
+    if (failed !== undefined) return failed;
+    if (waitsForPerson(run)) return `waiting for an operator: ${run?.reason}`;
+    return isOverdue(at) ? `it is not in service ${humanDuration(overdueMs)} after its wake was requested` : undefined;
+  };
+  return (member) => {
+    const { name, node, run, state } = member;
+    const order = orders.get(name);
+    if (!isInGroup(member) || order?.withdrawn) return undefined;
+    if (order?.to === "sleep") return node && { state: "deleting" };
+    if (order && state !== "serving") return { state: "creating", failure: failureOf(member, order) };
+    // Somebody else's wake brings room for pending pods too.
+    if (state === "waking") return run && isOverdue(Date.parse(run.startedAt)) ? undefined : { state: "creating" };
+    return node?.template.providerId !== undefined && whyLeftOut(member, poolState, ports) === undefined ? { state: "running" } : undefined;
+  };
+}
+
+const longest = ({ members }: Pool, ms: (member: Member) => number): number =>
+  members.filter(isInGroup).reduce((most, member) => Math.max(most, ms(member)), 0);
+
+function provisionMsOf(pool: Pool, ports: Planning): number {
+  const bootMs = longest(pool, (one) => Math.max(2 * one.bootMs, milliseconds(bootTimeout(one.name, ports))));
+  return bootMs + pool.members.filter(isInGroup).length * milliseconds(ports.policy.coldStart.stagger);
 }
 
 /** The sleepers that can be woken together, the cheapest first. With `forPods`, those that pending pods fit come before them. */
-export function wakeable({ fleet, orders, pool }: PoolState, { policy, scheduling }: Planning, forPods: boolean): Member[] {
+export function wakeable(poolState: PoolState, ports: Planning, forPods: boolean): Member[] {
+  const { fleet, orders, pool } = poolState;
+  const { policy, scheduling } = ports;
   const free = pool.members.filter(
     (one) => one.state === "asleep" && isInGroup(one) && !one.run && !orders.has(one.name) && whyNotWoken(one, fleet.now) === undefined,
   );
   if (free.length === 0) return [];
+  const statusOf = statusesIn(poolState, ports);
   const coming = pool.members.filter((one) => {
-    const status = statusOf(one, orders.get(one.name));
+    const status = statusOf(one);
     return status?.state === "creating" && status.failure === undefined;
   });
   const pods = (forPods && fleet.load?.pending) || [];
@@ -71,22 +116,27 @@ export function wakeable({ fleet, orders, pool }: PoolState, { policy, schedulin
 /** A pool as cluster-autoscaler sees it. */
 export function groupOf(poolState: PoolState, ports: Planning): Group {
   const { orders, pool } = poolState;
-  const members = pool.members.filter(isInGroup);
-  const instances = members.flatMap((member) => {
-    const status = statusOf(member, orders.get(member.name));
+  const statusOf = statusesIn(poolState, ports);
+  const instances = pool.members.flatMap((member) => {
+    const status = statusOf(member);
     return status ? { id: providerIdOf(member, ports.inventory.site), ...status } : [];
   });
   const target = instances.filter(({ state }) => state !== "deleting").length;
+  const creating = instances.filter(({ state }) => state === "creating").length;
   const max = target + wakeable(poolState, ports, false).length;
-  const outside = pool.members.filter((one) => one.state === "serving" && !statusOf(one, orders.get(one.name))).length;
-  const templates = members.flatMap(({ learned }) => learned.template ?? []);
-  const longest = (ms: (member: Member) => number) => members.reduce((most, member) => Math.max(most, ms(member)), 0);
-  const bootMs = longest((one) => Math.max(2 * one.bootMs, milliseconds(bootTimeout(one.name, ports))));
+  // A wake that is no instance is overdue or withdrawn, so it does not count.
+  const outside = pool.members.filter(
+    (one) => isAwake(one) && one.state !== "waking" && orders.get(one.name)?.to !== "sleep" && !statusOf(one),
+  );
+  const needed = pool.minimum - outside.length;
+  // cluster-autoscaler drains as many Nodes as `target` exceeds `min`, so a machine that still wakes must not replace one that serves.
+  const min = needed > 0 ? Math.max(needed, Math.min(target, needed + creating)) : 0;
+  const templates = pool.members.filter(isInGroup).flatMap(({ learned }) => learned.template ?? []);
   return {
     ...{ id: pool.name, target, max, instances, templates },
-    min: Math.min(max, Math.max(0, pool.minimum - outside)),
-    unneededMs: longest(idleMs),
-    provisionMs: bootMs + members.length * milliseconds(ports.policy.coldStart.stagger),
+    min: Math.min(max, min),
+    unneededMs: longest(pool, idleMs),
+    provisionMs: provisionMsOf(pool, ports),
     next: () => wakeable(poolState, ports, true)[0]?.learned.template ?? templates[0],
   };
 }

@@ -1,6 +1,7 @@
 import type { GroupsView, NodeGroups } from "#adapters/autoscaler/port.ts";
-import { cached, createControl, explain, RefusedError, type RuntimeContext, type Stop } from "#events";
+import { cached, createControl, explain, minuteMs, RefusedError, type RuntimeContext, type Stop, withinOr } from "#events";
 import type { Pool } from "../fleet/fleet.ts";
+import { createStorageReader } from "../scaling/down.ts";
 import { clusterUnknownError } from "../scaling/planner.ts";
 import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from "./changes.ts";
 import { groupOf, poolsOf } from "./group.ts";
@@ -10,7 +11,7 @@ import { createOrderKeeper, createOrders, type Submit } from "./orders.ts";
 const sharedMs = 5000;
 /** How often stored orders are processed. */
 const roundMs = 10_000;
-/** How long a call waits for the first list of pods and Nodes after a start or a reload. */
+/** How long a call waits for the storage nodes, and for the first list of pods and Nodes after a start or a reload. */
 const listMs = 3000;
 
 /** Lets cluster-autoscaler scale its pools. A call only stores orders; their events are sent after it. Needs the scaler's watch. */
@@ -49,16 +50,18 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
     refresh,
     view: () => view(),
     async increase(name, count, signal) {
-      const { fleet, pool } = await readPool(name);
-      await change(pool, signal, addWakes({ fleet, pool }, count, ports));
+      const seen = await readPool(name);
+      await change(seen.pool, signal, addWakes(seen, count, ports));
     },
     async decrease(name, count, signal) {
-      const { pool } = await readPool(name);
-      await change(pool, signal, withdrawWakes(pool, count));
+      // An error would end cluster-autoscaler's loop for all pools, so this needs neither the cluster nor a known pool.
+      const fleet = await ports.capacity.fleet();
+      const pool = poolsOf(fleet).find((one) => one.name === name);
+      if (pool) await change(pool, signal, withdrawWakes({ fleet, pool, storage: new Map() }, count, ports));
     },
     async remove(name, nodes, signal) {
-      const { fleet, pool } = await readPool(name);
-      await change(pool, signal, await removeNodes({ fleet, pool }, nodes, { runtime, ports }, signal));
+      const seen = await readPool(name);
+      await change(seen.pool, signal, removeNodes(seen, nodes, ports));
     },
     async close() {
       control.end({ kind: "stopped" });
@@ -73,24 +76,28 @@ function createReaders(runtime: Pick<RuntimeContext, "clock" | "picture" | "stor
   const { clock } = runtime;
   const stored = createOrders(runtime);
   const names = [...ports.policy.scale].flatMap(([name, { by }]) => (by === "autoscaler" ? name : []));
+  const storageNodes = createStorageReader(ports, clock, minuteMs);
 
-  const fleetWithLoad = async () => {
+  const untilListed = async () => {
     for (const end = clock.mono() + listMs; !ports.scheduling.seen() && clock.mono() < end; ) await clock.sleep(100);
+  };
+  const readCluster = async () => {
+    await Promise.all([untilListed(), withinOr(clock, listMs, storageNodes.refresh(), undefined)]);
     const fleet = await ports.capacity.fleet();
     if (!fleet.load) throw clusterUnknownError();
-    return fleet;
+    return { fleet, storage: storageNodes.last() };
   };
   const readPool = async (name: string) => {
-    const fleet = await fleetWithLoad();
+    const { fleet, storage } = await readCluster();
     const pool = poolsOf(fleet).find((one) => one.name === name);
     if (!pool) throw new RefusedError(`pool ${JSON.stringify(name)} is not managed by cluster-autoscaler`);
-    return { fleet, pool };
+    return { fleet, pool, storage };
   };
   const readView = async (): Promise<GroupsView> => {
     // Read the orders before the fleet: if an order ends in between, the fleet shows its result.
     const orders = new Map(await Promise.all(names.map(async (name) => [name, await stored.of(name)] as const)));
-    const fleet = await fleetWithLoad();
-    const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, orders: orders.get(pool.name) ?? new Map() }, ports));
+    const { fleet, storage } = await readCluster();
+    const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, storage, orders: orders.get(pool.name) ?? new Map() }, ports));
     const byInstance = new Map(groups.flatMap((group) => group.instances.map(({ id }) => [id, group])));
     // cluster-autoscaler takes a cordoned Node that is Ready for one that has arrived, also without its GPUs, and would ask for another.
     // It expects as many more Nodes as a group lacks. So a Node joins its group when its wake is over.

@@ -101,6 +101,8 @@ function createAdvance(
       if (!withdrawn) return order;
       // A question about the machine stays open for a person.
       if (waitsForPerson(member.run)) return undefined;
+      // A wake restores the Node before it switches anything. From then on it goes on, so that no machine is left half woken.
+      if (member.node) return order;
       await submit({ type: runCancelRequested.type, data: { run, reason: "it is no longer needed" }, source, id: stableId(id, "cancel") });
       return order;
     }

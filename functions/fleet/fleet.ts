@@ -10,6 +10,7 @@ import {
   type RunSummary,
   sleepRequested,
   type Watts,
+  wakeRequested,
 } from "#events";
 import type { Scale } from "../rules/policy.ts";
 import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
@@ -45,8 +46,10 @@ export interface Member {
   readonly observed: boolean;
   /** Set while so many wakes of its pool have failed that no more are planned. */
   readonly poolStopped?: string;
-  /** It is lost or being recovered. It may never return, so it is no capacity. */
+  /** It is lost, or being recovered or repaired. It may never return, so it is no capacity. */
   readonly isLost?: true;
+  /** It has an open incident, even if its Node is Ready or it is part of a mass failure. */
+  readonly hasIncident?: true;
 }
 
 /** A pod that is still bound to a lost Node, and will be pending when that is fenced. */
@@ -76,12 +79,16 @@ export interface Pool {
 }
 
 export const isSleep = (run: RunSummary | undefined): boolean => run !== undefined && builtinTypeOf(run.event) === sleepRequested.type;
+export const isWake = (run: RunSummary | undefined): boolean => run !== undefined && builtinTypeOf(run.event) === wakeRequested.type;
 export const waitsForPerson = (run: RunSummary | undefined): boolean => run?.status === "asking" || run?.status === "parked";
 export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?.ready === true && !node.cordoned;
 
-/** Whether the machine counts for its pool's minimum: it serves, or will soon. */
-export const isAwake = ({ isLost, state }: Member): boolean =>
-  state === "serving" || state === "waking" || (state === "returning" && !isLost);
+/** Whether the machine serves, and is not under repair. */
+export const isInService = ({ isLost, state }: Member): boolean => state === "serving" && !isLost;
+
+/** Whether the machine counts for its pool's minimum: it is in service, or will be soon. */
+export const isAwake = (member: Member): boolean =>
+  isInService(member) || member.state === "waking" || (member.state === "returning" && !member.isLost);
 
 /** The pods that need a Node now or soon. */
 export const podsToPlace = ({ displaced }: Fleet, load: Load | undefined): PendingPod[] => [...(load?.pending ?? []), ...displaced];

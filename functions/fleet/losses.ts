@@ -21,7 +21,7 @@ const hasRecovery = ({ run }: Member): boolean => run !== undefined && isRecover
 
 /** The machines that are lost or being recovered, unless they are part of a mass failure: its likely cause is the network. */
 export function findLost(members: readonly Member[], losses: Losses): Member[] {
-  const isLost = (member: Member): boolean => losses.incidentOf(member.name)?.state === "open" || hasRecovery(member);
+  const isLost = (member: Member): boolean => member.hasIncident === true || hasRecovery(member);
   const lost = members.filter((member) => (member.state === "returning" || member.state === "away") && isLost(member));
   if (lost.length === 0) return lost;
   const { isHeld, late, limits, storms } = losses;

@@ -14,6 +14,7 @@ import {
   holdsCovering,
   type Incident,
   isAsleep,
+  isRepair,
   type LedgerEntry,
   listed,
   milliseconds,
@@ -23,7 +24,6 @@ import {
   type RuntimeContext,
   settingsOf,
   type Watts,
-  wakeRequested,
   wattsKey,
 } from "#events";
 import { setAside } from "../gpus/rules/gpu-repair.ts";
@@ -31,7 +31,7 @@ import { readPatterns } from "../outages/records.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import type { StormLimits } from "../rules/storms.ts";
-import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
+import { type Fleet, isSleep, isWake, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
 import { lastRenewal } from "./leases.ts";
 import { displacedFrom, findLost, type Losses } from "./losses.ts";
 import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
@@ -55,7 +55,7 @@ export interface ScalingSources {
 /** Pods wait for a machine that is being restarted, but only this much longer than its boot takes. */
 const returnMs = 10 * 60_000;
 
-const isWake = ({ event }: RunSummary): boolean => builtinTypeOf(event) === wakeRequested.type;
+const isUnderRepair = ({ run }: Member): boolean => run !== undefined && isRepair(builtinTypeOf(run.event));
 
 /**
  * Reads the fleet from memory. It asks no device and no API.
@@ -73,8 +73,12 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
     members.set(machine.name, memberOf(machine, policy.scale.get(machine.pool), site));
   }
   const losses = await readLosses(sources, site);
+  for (const member of members.values()) {
+    if (losses.incidentOf(member.name)?.state === "open") Object.assign(member, { hasIncident: true });
+  }
   const lost = findLost([...members.values()], losses);
-  for (const member of lost) Object.assign(member, { isLost: true });
+  // A repair displaces no pods before it drains, so its machine only stops counting as capacity.
+  for (const member of [...lost, ...members.values().filter(isUnderRepair)]) Object.assign(member, { isLost: true });
   return { now, load, displaced: displacedFrom(lost, load, losses), members, pools: poolsOf(members, policy, site), demands, wakes, open };
 }
 

@@ -1,7 +1,7 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
-import { type AgeTimers, agesIn, bmcFailureText, type Clock, cached, explain, humanDuration, milliseconds } from "#events";
+import { type AgeTimers, agesIn, bmcFailureText, type Clock, cached, explain, humanDuration, milliseconds, minuteMs } from "#events";
 import type { Ports } from "../define.ts";
-import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
+import { type Fleet, isInService, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
 import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
 import { whyLapsed } from "../rules/drill.ts";
 import { cheapestFirst, type Plan, placeOnServing } from "./up.ts";
@@ -34,17 +34,23 @@ export const sleepsLeft = ({ members }: Fleet): number =>
  */
 export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean, timers: AgeTimers = {}) {
   const unneeded = agesIn(clock, timers);
-  const readStorage = createStorageReader(ports, clock);
+  const storageNodes = createStorageReader(ports, clock, 5 * minuteMs);
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 
   return (fleet: Fleet, load: Load, plan: Plan): ReadonlyMap<string, IdleVerdict> => {
-    const storage = readStorage();
+    // A slow answer must not delay the scaler, which also wakes machines.
+    void storageNodes.refresh();
+    const storage = storageNodes.last();
     const verdicts = new Map<string, IdleVerdict>();
     const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
     const requested = requestedByName(fleet);
     const awaited = awaitedPods(fleet, plan);
     for (const member of serving) {
-      const stays = whyItStays(member, fleet.now, storage, drills) ?? requested.get(member.name) ?? awaited.get(member.machine.node);
+      const stays =
+        whyItStays(member, fleet.now, storage, drills) ??
+        (member.scale?.by === "autoscaler" ? "cluster-autoscaler decides when it sleeps" : undefined) ??
+        requested.get(member.name) ??
+        awaited.get(member.machine.node);
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));
@@ -76,19 +82,19 @@ function whatItRuns({ learned, node, scale }: Member): string {
 }
 
 /** Why each storage node stays awake, or one reason for all Nodes while that is unknown. */
-type StorageNodes = ReadonlyMap<string, string> | string;
+export type StorageNodes = ReadonlyMap<string, string> | string;
 
-/** Returns a function that gives the last answer at once. A slow answer must not delay the scaler, which also wakes machines. */
-function createStorageReader({ storage }: Pick<Ports, "storage">, clock: Clock): () => StorageNodes {
+/** Keeps the last answer about the storage nodes. `refresh` asks again if that answer is older than `everyMs`. */
+export function createStorageReader(
+  { storage }: Pick<Ports, "storage">,
+  clock: Clock,
+  everyMs: number,
+): { readonly refresh: () => Promise<void>; readonly last: () => StorageNodes } {
   let last: StorageNodes = new Map();
   const read = async () => {
     last = await storage.nodes().catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
   };
-  const refresh = cached(clock, read, 5 * 60_000);
-  return () => {
-    void refresh();
-    return last;
-  };
+  return { refresh: cached(clock, read, everyMs), last: () => last };
 }
 
 function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
@@ -109,7 +115,8 @@ function awaitedPods({ displaced }: Fleet, { afterOthers, onServing }: Plan): Re
   return reasons;
 }
 
-function whyItStays(member: Member, now: number, storage: StorageNodes, drills: boolean): string | undefined {
+/** Why a machine in service may not sleep, even if nothing needs it. */
+export function whyItStays(member: Member, now: number, storage: StorageNodes, drills: boolean): string | undefined {
   const { drill, learned, machine, node, observed, power, run, scale } = member;
   const until = [learned.keptAwake, backoffOf(learned, "sleep", now)].find((one) => one && one.until > now);
   const reasons = [
@@ -117,7 +124,6 @@ function whyItStays(member: Member, now: number, storage: StorageNodes, drills: 
     typeof storage === "string" ? storage : storage.get(machine.node),
     // With trust observe no drill can be run, and people want to see what sleep would save before they raise the trust.
     drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
-    scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
     member.restricted,
     scale?.by === "orders" && otherScaler(scale),
     node?.staysAwake && "its Node is annotated scale-down-disabled",
@@ -156,7 +162,7 @@ function chooseDrainable(
 
 /** Lets as many of a pool's idle machines sleep as its minimum allows. */
 function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, IdleVerdict][] {
-  const spare = members.filter(({ state }) => state === "serving").length - minimum;
+  const spare = members.filter(isInService).length - minimum;
   // Observed machines do not really sleep. They come last, so that they keep no other one awake.
   const inOrder = cheapestFirst(idle)
     .toReversed()

@@ -65,6 +65,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       pods: machine.pods.filter((pod) => !staysWithNode(pod)).map(boundOf),
       ready: readyOf(machine, clock.mono()) === "true" && !Object.keys(node.taints).some(keepsPodsOff),
       cordoned: node.unschedulable,
+      ...(node.taints.ToBeDeletedByClusterAutoscaler !== undefined && { isScalingDown: true as const }),
     });
   };
 

@@ -105,15 +105,58 @@ test("a failed boot is reported; deleting it leaves the machine to a person, and
   expect([site.on(), await site.attention()]).toEqual([["gpu-1", "gpu-2"], [expect.stringContaining("gpu-1 is quarantined")]]);
 });
 
-test("a decrease takes back only wakes that have no Node yet", async () => {
+test("a decrease cancels the wakes that have no Node yet first", async () => {
   const { add, group, groups, pass, site } = await start({ machines: alike(2), asleep: true });
   Object.assign(site.world.policy, { coldStart: { ...site.world.policy.coldStart, stagger: "2m" } });
   await add(2).then(() => pass(0.5));
-  await expect(groups.decrease("workers", 2, signal)).rejects.toThrow("only 1 of 2");
   await groups.decrease("workers", 1, signal);
   expect((await group()).target).toBe(1);
   await pass(10);
   expect([site.wakes(), (await group()).target, await site.attention()]).toEqual([1, 1, []]);
+});
+
+test.each(["cluster-autoscaler", "an operator"])("a decrease is never refused, and a wake that %s has begun goes on", async (who) => {
+  const { add, group, groups, pass, site } = await start({ machines: alike(1), asleep: true });
+  await (who === "an operator" ? site.say("wake-requested", { machine: "gpu-1" }) : add(1));
+  await pass(0.5);
+  expect((await group()).target).toBe(1);
+  await groups.decrease("workers", 5, signal);
+  await groups.decrease("removed", 1, signal);
+  expect((await group()).target).toBe(0);
+  await pass(11);
+  expect([site.wakes(), (await group()).instances, await site.attention()]).toMatchObject([1, [{ state: "running" }], []]);
+});
+
+test("an overdue wake is reported as failed within the provision time, and joins the group if it still succeeds", async () => {
+  const machines = alike(2).map((one) => ({ ...one, bootTime: "10m" }));
+  const { add, group, groups, pass, remove, site } = await start({ machines });
+  await remove("gpu-2").then(() => pass(3));
+  Object.assign(site.world.machine("gpu-2").host, { bootMs: 10 * minutes, gpusLateMs: 12 * minutes });
+  const { provisionMs } = await group();
+  await add(1).then(() => pass(provisionMs / minutes - 1));
+  expect((await group()).instances[1]).toMatchObject({ state: "creating", failure: undefined });
+  await pass(1);
+  expect((await group()).instances[1]?.failure).toContain("not in service");
+  await groups.remove("workers", [{ name: idOf("gpu-2"), providerId: idOf("gpu-2") }], signal);
+  expect((await group()).target).toBe(1);
+  await pass(5);
+  expect([(await group()).target, await site.attention()]).toEqual([2, []]);
+});
+
+test("a dead machine does not count toward the minimum", async () => {
+  const { group, pass, remove, site } = await start({ machines: alike(2), scale: { min: 1 } });
+  await remove("gpu-2").then(() => pass(3));
+  site.world.machine("gpu-1").host.neverBoots = true;
+  site.world.machine("gpu-1").hang();
+  for (const wait of [2, 20]) expect(await pass(wait).then(group)).toMatchObject({ min: 1, target: 0, max: 1 });
+});
+
+test("the only machine that serves is not offered while another wakes", async () => {
+  const { group, pass, remove, site } = await start({ machines: alike(2), scale: { min: 1 } });
+  await remove("gpu-2").then(() => pass(3));
+  await site.say("wake-requested", { machine: "gpu-2" });
+  expect(await pass(0.5).then(group)).toMatchObject({ min: 2, target: 2 });
+  expect(await pass(5).then(group)).toMatchObject({ min: 1, target: 2 });
 });
 
 test("a sleep that is refused later leaves neither taint nor cordon", async () => {
@@ -133,21 +176,27 @@ test("a sleep that is refused after its own cordon leaves neither taint nor cord
   expect([site.on(), node.taints, node.unschedulable, (await group()).target]).toEqual([["gpu-1"], {}, false, 1]);
 });
 
-test("no machine of a call sleeps if one of them must not", async () => {
-  const machines = ["free", "held", "lost", "seen", "osd", "busy", { name: "pet", pet: true }];
-  const { group, pass, remove, site } = await start({ machines });
+test("a machine that must not sleep is in no group, and a call that names one changes nothing", async () => {
+  const machines = ["free", "held", "lost", "seen", "osd", "busy", "cordoned", { name: "pet", pet: true }];
+  const { group, groups, pass, remove, site } = await start({ machines, scale: { min: 7 } });
   site.world.storage.holders.set("osd", "it runs Ceph");
+  site.world.machine("cordoned").node.unschedulable = true;
   await site.say("hold-requested", { scope: "machine", name: "held", reason: "new fans" });
   await site.say("trust-changed", { scope: "machine", name: "seen", trust: "observe" });
   await site.say("drill-requested", { machine: "busy" });
   await pass(0.1);
   await seenToGo(site, "lost");
-  const reasons = { lost: "incident", held: "new fans", seen: "observe", osd: "Ceph", busy: "drill", pet: "a pet", other: "not in pool" };
-  for (const [machine, reason] of Object.entries(reasons)) await expect(remove("free", machine)).rejects.toThrow(reason);
+  // The six machines that are left out and serve count toward the minimum.
+  expect(await group()).toMatchObject({ min: 1, target: 1, instances: [{ id: idOf("free") }] });
+  const reasons = { lost: "incident", held: "new fans", seen: "observe", osd: "Ceph", busy: "drill", cordoned: "is cordoned", pet: "a pet" };
+  for (const [name, reason] of Object.entries({ ...reasons, other: "not in pool" })) {
+    expect((await groups.view()).groupOf({ name, providerId: idOf(name) })).toBeUndefined();
+    await expect(remove("free", name)).rejects.toThrow(reason);
+  }
   await pass(2);
   await site.say("freeze-requested", { reason: "audit" });
   await expect(remove("free")).rejects.toThrow("audit");
-  expect([(await group()).target, await site.runsOf("free"), site.world.machine("pet").node.providerId]).toEqual([6, [], undefined]);
+  expect([(await group()).target, await site.runsOf("free"), site.world.machine("pet").node.providerId]).toEqual([0, [], undefined]);
 });
 
 test("deletions at the same moment leave the pool its minimum, to which a pet counts", async () => {

@@ -45,6 +45,19 @@ test("a lost machine does not count for its pool's minimum", async () => {
   expect(site.on()).toHaveLength(2);
 });
 
+test("a machine under repair does not count for its pool's minimum", async () => {
+  const machines = alike(2).map((one) => ({ ...one, gpus: 2, repair: "power-cycle" }));
+  const site = await startSite({ machines, scale: { min: 1, idle: "3m" } });
+  await site.clock.sleep(6 * minutes);
+  const [name] = site.on();
+  const box = site.world.machine(name);
+  box.sickness.begin("missing-gpus", { count: 1 });
+  await site.until("the repair cordons it", () => box.node.unschedulable);
+  await site.clock.sleep(20_000);
+  const member = (await site.ports.capacity.fleet()).members.get(name);
+  expect([member?.run?.function, member?.state, site.wakes()]).toEqual([expect.stringContaining("repair"), "returning", 1]);
+});
+
 test("no spare wakes for pods that fit on an awake machine, or that get no successor", async () => {
   const site = await startServing({ replicas: 2 });
   site.world.machine("gpu-2").pods.push({ name: "keeps-it-awake" });

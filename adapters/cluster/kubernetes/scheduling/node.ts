@@ -8,7 +8,7 @@ import type { DeviceClass } from "./devices.ts";
 import { selects } from "./selectors.ts";
 
 /** What is kept of a Node. */
-export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysAwake"> {
+export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysAwake" | "isScalingDown"> {
   readonly offer: Omit<Template, "room">;
 }
 
@@ -54,6 +54,7 @@ export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => (
   },
   ready: isReady(node) && !taintsOf(node).some(keepsPodsOff),
   cordoned: isUnschedulable(node),
+  ...(taintsOf(node).some(({ key }) => key === "ToBeDeletedByClusterAutoscaler") && { isScalingDown: true as const }),
   ...(field(node, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/scale-down-disabled") === "true" && { staysAwake: true }),
 });
 
