@@ -62,7 +62,7 @@ async function askHere(shell: Shell, run: string): Promise<Entry["id"] | undefin
   const { ask, digest, nonce, plan, step } = asked;
   shell.say(ask, ...valueLines(plan, 4));
   const approve = /^y(es)?$/i.test((await shell.terminal?.ask("Continue? [y/N] "))?.trim() ?? "");
-  await shell.client.post(`/v1/runs/${segment(run)}/decide`, { step, nonce, digest, approve });
+  await shell.client.post(`/v1/runs/${segment(run)}/decide`, { step, nonce, digest, approve, unprompted: false });
   return asked.id;
 }
 

@@ -68,7 +68,8 @@ async function decide(asked: readonly AskedQuestion[], approve: boolean, caller:
   const results = await Promise.allSettled(
     open.map(async ({ digest, function: name, machine, nonce, run, step }) => {
       // Approving and refusing share the id, so only the first of them is stored.
-      const { repeated } = await caller.send(approvalDecided, { run, step, nonce, digest, approve }, stableId("decided", nonce));
+      const decision = { run, step, nonce, digest, approve, unprompted: false };
+      const { repeated } = await caller.send(approvalDecided, decision, stableId("decided", nonce));
       if (repeated) throw new LightsoutError("LO_QUESTION_CLOSED", `${name} for ${machine}: ${decided}`);
       return `${approve ? "Approved" : "Declined"}: ${name} for ${machine}.`;
     }),

@@ -8,6 +8,7 @@ import {
   hourMs,
   type Incoming,
   inventoryAccepted,
+  isObject,
   isUnlisted,
   LightsoutError,
   listed,
@@ -58,12 +59,19 @@ export async function submitEvent(
     if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);
     // Source and id name a run. A program must not take the name of one that Lightsout or a person will start.
     const source = event.isProgram ? `program/${encodeURIComponent(event.actor)}/${event.source}` : event.source;
-    return await operator.accept(addressed(operator, { ...event, source }, isByName) as CheckedEvent);
+    return await operator.accept(addressed(operator, { ...(isBuiltin ? withDefaults(event) : event), source }, isByName) as CheckedEvent);
   } catch (error) {
     if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
     throw error;
   }
+}
+
+/** An approval may come from a script that has not read the question. So an interface that shows the question must say so. */
+function withDefaults(event: Incoming): Incoming {
+  const { data, type } = event;
+  const isApproval = type === approvalDecided.type && isObject(data) && data.approve === true;
+  return isApproval ? { ...event, data: { unprompted: true, ...data } } : event;
 }
 
 /** The role of the chat command with this event type, if it is one. Every interface requires that role. */

@@ -26,7 +26,7 @@ export const approvalDecided = defineEvent("approval-decided", {
     digest: z.string(),
     approve: z.boolean(),
     note: z.string().optional(),
-    /** Given without a prompt (`--yes`), so nobody may have read the question. */
+    /** Given without a prompt, so nobody may have read the question. An approval through the API is, unless it says `false`. */
     unprompted: z.boolean().optional(),
   }),
   key: (data) => data.run,

@@ -50,7 +50,7 @@ const forceOff = z
   .union([z.boolean(), z.literal("if-safe")])
   .optional()
   .describe(
-    "also test a forced power-off; if-safe skips control planes, storage nodes and approvals without a prompt; default if-safe, or false if a function sends it",
+    "also test a forced power-off; if-safe skips control planes, storage nodes, machines whose drain left pods, and approvals without a prompt; default if-safe, or false if a function sends it",
   );
 
 /** Drain a machine, power it off and on, and measure how long that takes. Trust `auto` requires a passed drill. */

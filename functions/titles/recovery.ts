@@ -80,6 +80,7 @@ export const recoveryTitles: TitleTable = {
     "note when it was back": "Record the return time",
     "tell that it passed": "Publish the passed drill",
     "check that it may be forced off": "Check whether to test the forced power-off",
+    "check that no pod was left": "Check that the forced power-off would stop no pod",
     "check that it may still be forced off": "Check again whether to test the forced power-off",
     "invalidate its last drill": "Invalidate the previous drill",
     "read its boot signals": "Read the boot signals",

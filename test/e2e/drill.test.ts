@@ -25,7 +25,7 @@ test("a drill fails on a Redfish BMC that refuses ForceOff, and the machine keep
     JSON.stringify(Actions).includes("ComputerSystem.Reset") ? path : [],
   );
   bmc.wire(system, scene.host("gpu"));
-  await scene.call("POST", "/v1/events", { type: "drill-requested", data: { machine: "gpu" } });
+  await scene.call("POST", "/v1/events", { type: "drill-requested", data: { machine: "gpu", forceOff: true } });
   await scene.decide(await scene.question("gpu"), true);
   const reason = expect.stringMatching(/back in service.*400 ActionParameterValueNotInList/);
   expect((await scene.ended("gpu", "drill")).last).toMatchObject({ status: "failed", reason });

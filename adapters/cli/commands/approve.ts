@@ -39,15 +39,15 @@ export function approveCommand(program: Command, shell: Shell): void {
           return "failed";
         }
         const { run, step, nonce, digest } = question;
-        const unprompted = yes && isObject(question.plan) && Reflect.get(question.plan, "forceOff") === "if-safe";
-        if (unprompted) shell.say("With --yes, the forced power-off is skipped. To include it, start the drill with --force-off.");
+        const skipsForceOff = yes && isObject(question.plan) && Reflect.get(question.plan, "forceOff") === "if-safe";
+        if (skipsForceOff) shell.say("With --yes, the forced power-off is skipped. To include it, start the drill with --force-off.");
         const decision = {
           step,
           nonce,
           digest,
           approve: !refuse,
           ...(note === undefined ? {} : { note }),
-          ...(unprompted && { unprompted }),
+          ...(!refuse && { unprompted: yes }),
         };
         const accepted = await shell.client.post<Accepted>(`/v1/runs/${segment(run)}/decide`, decision);
         shell.show({ ...accepted, question, approve: !refuse }, () => [

@@ -42,7 +42,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "runs Lightsout",
   )
     .option("--now", "do not wait for the end of quiet hours")
-    .option("--force-off", "test the forced power-off even on a control plane or storage node, or with --yes")
+    .option("--force-off", "test the forced power-off even on a control plane or storage node, if the drain leaves pods, or with --yes")
     .option("--no-force-off", "skip the forced power-off")
     .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot from the operating system")
     .option("--transcript <file>", "follow the drill of one machine, and write an anonymous transcript of its BMC, as test-bmc does")

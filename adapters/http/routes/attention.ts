@@ -70,7 +70,10 @@ const decision = z.strictObject({
   digest: z.string(),
   approve: z.boolean(),
   note: z.string().max(2000).optional(),
-  unprompted: z.boolean().optional().describe("the approver was not prompted, so a drill skips a forced power-off that is only if-safe"),
+  unprompted: z
+    .boolean()
+    .optional()
+    .describe("default true: the approver was not prompted, so a drill skips a forced power-off that is only if-safe"),
 });
 
 /** The questions that runs ask, and people's answers. */

@@ -529,7 +529,9 @@ describe("approve", () => {
           off  r740-01
       Approved. Follow it with: lightsout show run-1 --follow"
     `);
-    expect(operator.accepted).toMatchObject([{ type: "approval-decided", data: { ...decision, approve: true, note: "go" } }]);
+    expect(operator.accepted).toMatchObject([
+      { type: "approval-decided", data: { ...decision, approve: true, note: "go", unprompted: false } },
+    ]);
   });
 
   it.each(["", "n", "yes please", "Y E S"])('"%s" does not count as an approval', async (word) => {

@@ -81,6 +81,39 @@ test("a machine that becomes a storage node while the question is open is not fo
   expect((await site.journal(run)).at(-1)).toMatchObject({ result: expect.stringContaining("because it runs Ceph OSD 3") });
 });
 
+test.each([
+  [undefined, 0],
+  [true, 1],
+])("with forceOff %s, a machine whose drain left a pod is forced off %i times", async (forceOff, expected) => {
+  const site = await startFed({});
+  site.box.pods = [{ name: "postgres-0", owner: "StatefulSet/postgres", irreplaceable: "local-volume" }];
+  const run = await drill(site, forceOff);
+  expect((await site.question(run)).includes("unless the drain leaves pods")).toBe(!forceOff);
+  await site.answer(run, true);
+  await site.until("it asks about the pod", async () => (await site.summary(run))?.reason.includes("postgres-0"));
+  expect([await site.agreed(run), cuts(site), site.box.pods.length, serves(site.box)]).toEqual(["ok", expected, 1, true]);
+  const said = /not tested, because the drain left default\/postgres-0.*--force-off/;
+  expect(said.test(JSON.stringify((await site.journal(run)).at(-1)))).toBe(!forceOff);
+});
+
+test.each([
+  ["decide", {}, 0],
+  ["events", {}, 0],
+  ["decide", { unprompted: false }, 1],
+])("an approval through the route %s with %j allows %i forced power-offs", async (route, more, expected) => {
+  const site = await startFed({});
+  const run = await drill(site);
+  await site.question(run);
+  const { digest, nonce, step } = (await site.journal(run)).findLast(({ is }) => is === "asked");
+  const data = { step, nonce, digest, approve: true, ...more };
+  const [path, body] = route === "decide" ? [`runs/${run}/decide`, data] : ["events", { type: "approval-decided", data: { run, ...data } }];
+  const { served } = await inNoTime(site, createRig({ real: operatorOf(site) }));
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+  expect((await inNoTime(site, fetch(`${served.url}/v1/${path}`, request))).status).toBe(202);
+  expect([await site.ended(run), cuts(site)]).toEqual(["ok", expected]);
+  expect(JSON.stringify((await site.journal(run)).at(-1)).includes("without a prompt")).toBe(expected === 0);
+});
+
 test("with only Wake-on-LAN, the drill passes without it", async () => {
   const site = await startFed({ switchedBy: "wol" });
   const run = await drill(site, true);

@@ -94,7 +94,7 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
   const mayApprove = mayRefuse && !isOwn && typed === mustType;
   const decide = (approve: boolean) => {
     setState({ waits: true });
-    const decision = { step, nonce: id, digest, approve, ...(note && { note }) };
+    const decision = { step, nonce: id, digest, approve, unprompted: false, ...(note && { note }) };
     call(["POST", path`v1/runs/${run}/decide`, decision]).then(
       () => setState({ waits: true, accepted: true }),
       (error) => setState({ error: messageOf(error) }),
