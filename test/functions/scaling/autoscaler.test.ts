@@ -188,7 +188,15 @@ test("a machine that must not sleep is in no group, and a call that names one ch
   await seenToGo(site, "lost");
   // The six machines that are left out and serve count toward the minimum.
   expect(await group()).toMatchObject({ min: 1, target: 1, instances: [{ id: idOf("free") }] });
-  const reasons = { lost: "incident", held: "new fans", seen: "observe", osd: "Ceph", busy: "drill", cordoned: "is cordoned", pet: "a pet" };
+  const reasons = {
+    lost: "incident",
+    held: "new fans",
+    seen: "observe",
+    osd: "Ceph",
+    busy: "drill",
+    cordoned: "is cordoned",
+    pet: "a pet",
+  };
   for (const [name, reason] of Object.entries({ ...reasons, other: "not in pool" })) {
     expect((await groups.view()).groupOf({ name, providerId: idOf(name) })).toBeUndefined();
     await expect(remove("free", name)).rejects.toThrow(reason);

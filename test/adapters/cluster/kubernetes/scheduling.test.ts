@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
+import { nodeFacts } from "#adapters/cluster/kubernetes/scheduling/node.ts";
 import { explain, systemClock } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
@@ -90,8 +91,10 @@ test("a Node that was never deleted only loses the taints of cluster-autoscaler"
   taint("removed-by-a-person");
   const saved = await save();
   taint("gpu", "ToBeDeletedByClusterAutoscaler");
+  expect(nodeFacts(api.node("w1")).isScalingDown).toBe(true);
   await scheduling.restoreNode("w1", saved);
   expect(api.node("w1").spec.taints).toMatchObject([{ key: "gpu" }]);
+  expect(nodeFacts(api.node("w1")).isScalingDown).toBeUndefined();
 });
 
 test("a Node that is still being deleted does not count as restored", async () => {
