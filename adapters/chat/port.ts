@@ -48,7 +48,11 @@ export const longestText = 1200;
 
 export type Button =
   /** `nonce` has at most 60 letters, digits, `-`, `_` and `.`. */
-  | { readonly label: string; readonly does: "approve" | "refuse" | "hold" | "freeze" | "acknowledge"; readonly nonce: string }
+  | {
+      readonly label: string;
+      readonly does: "approve" | "refuse" | "hold" | "freeze" | "acknowledge" | "cold-start";
+      readonly nonce: string;
+    }
   | { readonly label: string; readonly does: "open"; readonly url: string };
 
 /** Who pressed or wrote, by the id that the service vouches for. */
@@ -86,11 +90,19 @@ export const commands = {
   hold: { takes: "<machine> [2h] [reason]", does: "Keep Lightsout from acting on a machine" },
   release: { takes: "<machine>", does: "End a hold or a quarantine" },
   freeze: { takes: "[reason]", does: "Stop all actions on all machines" },
+  "cold-start": { takes: "[reason]", does: "Start the machines after a power failure" },
 } as const;
+
+/** Built-in commands that are newer than sites' own commands. A site's command with such a name replaces the built-in one. */
+export const replaceableCommands: readonly string[] = ["cold-start"];
+
+/** The built-in commands that none of the site's own replaces. */
+export const builtinCommands = (own: readonly Pick<ChatCommand, "name">[]): (keyof typeof commands)[] =>
+  (Object.keys(commands) as (keyof typeof commands)[]).filter((name) => !own.some((command) => command.name === name));
 
 /** A command in the menu of a service. */
 export type MenuItem = Pick<ChatCommand, "name" | "takes" | "does">;
 
 /** The built-in commands and then the site's own, up to the number that a service accepts. */
 export const menuItems = (own: readonly MenuItem[], max: number): MenuItem[] =>
-  [...Object.entries(commands).map(([name, command]) => ({ name, ...command })), ...own].slice(0, max);
+  [...builtinCommands(own).map((name) => ({ name, ...commands[name] })), ...own].slice(0, max);

@@ -1,5 +1,5 @@
 import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
-import { freeze, hold } from "./commands.ts";
+import { coldStart, freeze, hold } from "./commands.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { type AskedQuestion, answeredAlarm, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
 import { withResponses } from "./transitions.ts";
@@ -48,6 +48,8 @@ async function perform({ action, nonce }: Offer, matter: Notification, caller: C
       return Promise.all(action.machines.map((machine) => hold({ machine, reason }, once(machine), context)));
     case "freeze":
       return [await freeze(reason, once("freeze"))];
+    case "cold-start":
+      return coldStart(reason, once("cold-start"), context);
     case "acknowledge":
       return ["Acknowledged. This will not be escalated to anyone else."];
   }

@@ -1,5 +1,6 @@
 import {
   type Accepted,
+  coldStartRequested,
   cut,
   type Duration,
   findProblemHelp,
@@ -16,7 +17,7 @@ import {
   wakeRequested,
 } from "#events";
 import { formatIsoTimes } from "#plain";
-import { commands } from "../chat/port.ts";
+import { builtinCommands, commands } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
 import { stateOf, statesOf } from "./wording.ts";
@@ -25,7 +26,6 @@ type Name = keyof typeof commands;
 /** Returns the reply, or `undefined` if the words do not fit the command. */
 type Handler = (words: readonly string[], send: Send, context: NotifierContext) => Promise<readonly string[] | undefined>;
 
-const names = Object.keys(commands) as readonly Name[];
 const repeatedText = "This command was already handled, so it was not repeated.";
 const maxListed = 6;
 /** How long the reply to an order waits for the end of its run, to tell of a refusal. */
@@ -39,13 +39,14 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
     .replace(/^(help:\s+)?lightsout\s+/i, "")
     .split(/\s+/);
   if (first.toLowerCase() === "help" && words[0]?.toLowerCase() === "problem") return explainProblem(words[1] ?? "");
+  const own = commandEvents(context);
   const all = [
-    ...names.map((name) => ({
+    ...builtinCommands(own.map(({ command }) => command)).map((name) => ({
       name,
       ...commands[name],
       run: async () => (await handlers[name](words, send, context))?.map(context.policy.withLocalTimes),
     })),
-    ...commandEvents(context).map((event) => ({
+    ...own.map((event) => ({
       ...event.command,
       run: () => runFunctionCommand(event, words, { caller, send }, context),
     })),
@@ -131,7 +132,13 @@ const handlers: Readonly<Record<Name, Handler>> = {
     return [released, ...others.map((one) => `It is still held: ${one}`)];
   },
   freeze: async (words, send) => [await freeze(words.join(" ") || "from chat", send)],
+  "cold-start": (words, send, context) => coldStart(words.join(" ") || "from chat", send, context),
 };
+
+/** Requests a cold start. Its approval request follows as a message. */
+export async function coldStart(reason: string, send: Send, context: NotifierContext): Promise<string[]> {
+  return replyToOrder("cold start", await send(coldStartRequested, { reason: cut(reason, 200) }), context);
+}
 
 async function replyToOrder(
   what: string,

@@ -65,7 +65,7 @@ export type AskedQuestion = Pick<Question, "run" | "step" | "nonce" | "digest" |
 export type Action =
   | { readonly does: "approve" | "refuse"; readonly questions: readonly AskedQuestion[] }
   | { readonly does: "hold"; readonly machines: readonly string[] }
-  | { readonly does: "freeze" | "acknowledge" };
+  | { readonly does: "freeze" | "acknowledge" | "cold-start" };
 
 /** A button. One that is no longer `shown` may still be on a phone, and works while its questions are open. */
 export interface Offer {

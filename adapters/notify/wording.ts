@@ -85,7 +85,14 @@ function pageOf({ asked: [question, ...more], machines: [machine, ...others] }: 
   return machine !== undefined && others.length === 0 ? `machines/${encodeURIComponent(machine)}` : "";
 }
 
-const labels = { approve: "Approve", refuse: "Decline", hold: "Hold", freeze: "Freeze everything", acknowledge: "I am on it" };
+const labels = {
+  approve: "Approve",
+  refuse: "Decline",
+  hold: "Hold",
+  freeze: "Freeze everything",
+  acknowledge: "I am on it",
+  "cold-start": "Cold start",
+};
 
 function labelOf(action: Action): string {
   const { length } = "questions" in action ? action.questions : "machines" in action ? action.machines : [];

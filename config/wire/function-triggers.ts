@@ -1,4 +1,4 @@
-import { commands } from "#adapters/chat/port.ts";
+import { commands, replaceableCommands } from "#adapters/chat/port.ts";
 import type { FunctionSpec } from "#events";
 import { isTimezone, readCron } from "../schema/cron.ts";
 
@@ -26,7 +26,8 @@ export function triggerMistake(
   if (acts.length > 0 && (schedule || (command && !command.args.includes("machine"))))
     return [`it declares acts, but the event ${on.type} names no machine`, "Remove acts, and use step.restart or step.emit"];
   if (!command) return undefined;
-  if (reservedCommands.includes(command.name)) return [`the chat command ${command.name} is built in`, "Give it another name"];
+  if (reservedCommands.includes(command.name) && !replaceableCommands.includes(command.name))
+    return [`the chat command ${command.name} is built in`, "Give it another name"];
   const twin = before.find((other) => other.on.command?.name === command.name);
   return twin && [`the function ${twin.id} already handles the chat command ${command.name}`, "Give it another name"];
 }

@@ -112,5 +112,6 @@ export async function openSupplies({ machines, ups }: Pick<Config, "machines" | 
     ...{ name, off, back },
     device: createNut({ name, ...at }),
     feeds: fedBy(name, machines),
+    host: machines.find((machine) => machine.name === at.server || machine.address === at.server)?.name,
   }));
 }

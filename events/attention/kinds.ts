@@ -41,6 +41,16 @@ const kinds = {
   node: outage,
   before: outage,
   storm: outage,
+  blackout: {
+    covers: "down",
+    isHarmless: true,
+    // biome-ignore format: one line for each kind would fill a screen
+    explains: [
+      "lost", "off", "down", "before", "control-plane", "storm", "late-lease", "unprotected", "quorum",
+      "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
+      "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
+    ],
+  },
   "late-lease": { covers: "down" },
   down: { followsDecline: true },
   sick: {},
@@ -53,7 +63,7 @@ const kinds = {
   accepted: {},
 
   // Runs that wait
-  question: { ...wait, inheritsUrgency: true },
+  question: { ...wait, inheritsUrgency: true, explains: ["blackout"] },
   parked: wait,
   held: wait,
   behind: { ...wait, followsDecline: true },
@@ -135,7 +145,7 @@ const kinds = {
   // The cluster
   cluster: { explains: ["cluster-unstable"] },
   "cluster-unstable": {},
-  "no-cluster": { explains: ["cluster", "off"], isHarmless: true },
+  "no-cluster": { explains: ["cluster", "off", "blackout"], isHarmless: true },
   "new-nodes": {},
   drift: {},
   "stale-copy": {},

@@ -30,24 +30,33 @@ export interface Merged {
 
 /** Drops symptoms, adds each machine's diagnosis once, and puts the advice first that works now. Reads nothing. */
 export function mergeProblems({ diagnoses, pending, plain, site, ...input }: MergeInput): Merged {
-  const isSymptom = symptomsOf([...input.due, ...plain]);
+  const withAsked = completeQuestions([...input.due, ...pending]);
+  const isSymptom = symptomsOf([...input.due.map(withAsked), ...plain]);
   const due = input.due.filter((problem) => !isSymptom(problem));
   const refused = Map.groupBy(input.refused, ({ key }) => key);
   const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
-  const withAskedMachines = machinesOfQuestions([...input.due, ...pending]);
   const uncovered = uncoveredProblems(diagnoses, { due, pending, plain });
   return {
-    reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(withAskedMachines(problem), diagnoses))])),
+    reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(withAsked(problem), diagnoses))])),
     diagnosed: uncovered.filter((problem) => !isSymptom(problem)).map(advise),
   };
 }
 
-/** Returns a function that adds to a question the machines of the problems that it asks about. */
-function machinesOfQuestions(problems: readonly Problem[]): (problem: Problem) => Problem {
+/**
+ * Returns a function that adds to a question the machines of the problems that it asks about. If the question takes the place of such a
+ * problem, it also gets that problem's severity and text.
+ */
+function completeQuestions(problems: readonly Problem[]): (problem: Problem) => Problem {
   const byRun = Map.groupBy(problems, ({ askedBy }) => askedBy);
   return (problem) => {
     const asked = problem.kind === "question" && problem.run !== undefined ? byRun.get(problem.run) : undefined;
-    return asked ? { ...problem, machines: [...new Set([problem, ...asked].flatMap(({ machines }) => machines))] } : problem;
+    if (!asked) return problem;
+    const replaced = asked.find(({ kind }) => traitsOf(problem.kind).explains?.includes(kind));
+    return {
+      ...problem,
+      machines: [...new Set([problem, ...asked].flatMap(({ machines }) => machines))],
+      ...(replaced && { severity: replaced.severity, why: [replaced.what, replaced.why].filter(Boolean).join(". ") }),
+    };
   };
 }
 
@@ -66,7 +75,9 @@ function symptomsOf(problems: readonly Coverage[]): (problem: MergedProblem) => 
       }
     }
   }
-  return ({ kind, machines, severity, urgentFor = [] }) => {
+  return ({ machines, severity, subject, urgentFor = [], ...problem }) => {
+    // What explains a mass failure also explains the runs that wait for its end.
+    const kind = problem.kind === "held" && subject === "storm" ? "storm" : problem.kind;
     const level = urgentFor.length > 0 ? "urgent" : severity;
     if (explained.has(keyOf(kind, level))) return true;
     if (machines.length === 0) return somewhere.has(keyOf(kind, level));

@@ -12,6 +12,7 @@ import type { Drills } from "../fleet/drills.ts";
 import type { Fences } from "../fleet/fences.ts";
 import type { History } from "../fleet/history.ts";
 import type { MachineRestrictions } from "../fleet/restrictions.ts";
+import type { Shed } from "../fleet/shed.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
@@ -46,9 +47,10 @@ export interface ExtendedPorts {
   readonly storage: Optional<Storage, "lostWithNode" | "removalEffects" | "devices">;
   readonly kubeconfig: Optional<Kubeconfig, "isMissing">;
   readonly childRuns: Optional<ChildRuns, "endsWithTimeout">;
+  readonly shed: Optional<Shed, "whyNoColdStart">;
   readonly drills: Optional<Drills, "failForceOff">;
   readonly restrictions: PublicRestrictions;
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
     | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware"
-    | "apiOutageDuringLoss" | "life" | "noteLife" | "moment">;
+    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "moment">;
 }

@@ -22,6 +22,7 @@ import {
   upgradeRolledBack,
   withLife,
 } from "#events";
+import { isDownInBlackout } from "../blackout/records.ts";
 import { apiOutageRecord } from "../control-plane/records.ts";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
 // biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
@@ -62,6 +63,8 @@ export interface History {
   lastApiOutage(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
   /** The same for the last outage since the machine's open incident began. */
   apiOutageDuringLoss(machine: string): ReturnType<History["lastApiOutage"]>;
+  /** Whether a power failure of the whole site explains that the machine is silent. */
+  isInBlackout(machine: string): Promise<boolean>;
   /** What a lost machine has done during its present loss; `undefined` if nothing is recorded. */
   life(machine: string): Promise<Life | undefined>;
   /** Records a reading of a lost machine, if it shows something new. `graceMs` is the machine's grace period. */
@@ -147,6 +150,7 @@ export function createHistory(store: EventStore, now: () => number, clock?: Cloc
       return record?.seq === position ? now() - record.time : undefined;
     },
     lastApiOutage,
+    isInBlackout: (machine) => isDownInBlackout(store, machine, now()),
     async apiOutageDuringLoss(machine) {
       const known = await incidents.of(machine);
       return known?.state === "open" ? await lastApiOutage(known.position ?? 0) : undefined;

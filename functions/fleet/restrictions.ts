@@ -7,6 +7,7 @@ import {
   createRuns,
   createSettings,
   type EventStore,
+  endShed,
   failedRevival,
   type Hold,
   hasActed,
@@ -31,7 +32,10 @@ import { createTrials, type Trials } from "./trials.ts";
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
 export interface MachineRestrictions {
   /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
-  whyLeftAlone(machine: string, purpose?: { readonly isCorrection?: boolean | undefined }): Promise<string | undefined>;
+  whyLeftAlone(
+    machine: string,
+    purpose?: { readonly isCorrection?: boolean | undefined; readonly isColdStart?: boolean | undefined },
+  ): Promise<string | undefined>;
   /** Ends a quarantine for a failed boot or check. Such a quarantine does not keep a corrected configuration from its machine. */
   endCorrectableQuarantine(machine: string): Promise<void>;
   /** Ends the quarantine that this run has caused, and no other. */
@@ -117,9 +121,11 @@ export function createRestrictions(options: {
     async endCorrectableQuarantine(machine) {
       await ledger.change(machine, withoutCorrectable);
     },
-    async whyLeftAlone(machine, { isCorrection } = {}) {
+    async whyLeftAlone(machine, { isColdStart, isCorrection } = {}) {
       const place = inventory.machine(machine);
-      const [hold, node, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
+      const [hold, node, stored] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
+      // A cold start also brings back the machines that were shut down to save battery.
+      const entry = isColdStart ? endShed(stored) : stored;
       return leftAlone(
         { hold, annotated: annotationText(node, now()), entry: isCorrection ? withoutCorrectable(entry) : entry },
         "may be woken",

@@ -1,4 +1,6 @@
 import { createLedger, type EventStore, endShed, offSince, setShed, switchedOffBy } from "#events";
+import { coldStartObstacle } from "../ups/rules/battery.ts";
+import { type Supply, upsSeen } from "./supplies.ts";
 
 /** Which machines are shed: off because of a battery, and to be switched on when mains is back. */
 export interface Shed {
@@ -8,6 +10,8 @@ export interface Shed {
   end(machine: string): Promise<void>;
   /** Whether a run switched the machine off, and lost it to another run before it could switch it on again. */
   wasLeftOff(machine: string): Promise<boolean>;
+  /** Why its UPS does not allow a cold start of the machine; `undefined` if it does. */
+  whyNoColdStart(machine: string, supplies: readonly Supply[]): Promise<string | undefined>;
 }
 
 /** Records shed machines in the ledger. */
@@ -19,6 +23,10 @@ export function createShed(store: EventStore, now: () => number): Shed {
     },
     async end(machine) {
       await ledger.change(machine, endShed);
+    },
+    async whyNoColdStart(machine, supplies) {
+      const feeding = supplies.filter(({ feeds }) => feeds.has(machine));
+      return coldStartObstacle(await upsSeen(feeding, store));
     },
     async wasLeftOff(machine) {
       const entry = await ledger.of(machine);

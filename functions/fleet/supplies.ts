@@ -8,6 +8,8 @@ export interface Supply extends UpsPolicy {
   readonly device: Ups;
   /** The machines that it feeds. */
   readonly feeds: ReadonlySet<string>;
+  /** The machine that runs its NUT server, if `server` is a machine's name or address. */
+  readonly host?: string | undefined;
 }
 
 /** The key of a UPS in the bucket `capacity`. */

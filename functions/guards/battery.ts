@@ -1,11 +1,20 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type ActIntent, batteryBackRequested, batteryOffRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
+import {
+  type ActIntent,
+  batteryBackRequested,
+  batteryOffRequested,
+  cached,
+  functionsIn,
+  type Guard,
+  type RuntimeContext,
+  switchesOn,
+} from "#events";
 import { changesFirmware } from "../firmware/rules/journal.ts";
-import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
+import { type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { traitsOf } from "../rules/traits.ts";
 import { type Answer, allow, type BuiltinGuard, held, refuse, wait } from "../rules/verdict.ts";
-import { dueSince } from "../ups/rules/battery.ts";
+import { batteryReason, coldStartObstacle, dueSince } from "../ups/rules/battery.ts";
 import { supplyOf } from "../ups/rules/ups-status.ts";
 
 const isShutdown = ({ function: { on } }: ActIntent): boolean => on === batteryOffRequested;
@@ -19,7 +28,7 @@ const endsShutdown = (intent: ActIntent): boolean => isShutdown(intent) && inten
 /**
  * Only with `ups`. While a machine's UPS is on battery, blocks firmware changes, and also power-ons and power cycles unless an operator
  * confirms the machine's name. A battery shutdown is cancelled when utility power returns. Powering machines back on stops if utility power
- * fails again.
+ * fails again. A cold start may power machines on once an unreadable UPS has outlasted its battery.
  */
 export function batteryGuard(
   supplies: readonly Supply[],
@@ -36,7 +45,8 @@ export function batteryGuard(
     const leadsToFlash = spec.acts.some(changesFirmware);
     if (!leadsToFlash && !switchesOn(verb) && !(first && spec.acts.includes("power-on")))
       return allow("this action does not power on a machine");
-    const reason = (await onBattery(feeding(machine), store))(machine);
+    const isColdStart = !leadsToFlash && functionsIn(intent.event).at(-1) === "cold-start";
+    const reason = (isColdStart ? coldStartObstacle : batteryReason)(await upsSeen(feeding(machine), store));
     if (reason === undefined) return allow("not on battery");
     if (leadsToFlash) return wait(`${reason}, so firmware changes are blocked`);
     if (isNameConfirmed(intent)) return allow(`${reason}, but an operator confirmed the machine's name`);

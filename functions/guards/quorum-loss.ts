@@ -13,6 +13,8 @@ import {
   readJournal,
   switchesOn,
 } from "#events";
+import { isDownInBlackout } from "../blackout/records.ts";
+import { blackoutReason } from "../blackout/rules/blackout.ts";
 import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
 import { memberWitness, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
 import type { Ports } from "../define.ts";
@@ -52,6 +54,7 @@ function concerns(intent: ActIntent): boolean {
  * While the Kubernetes API is down, allows one power cycle of a control plane that has been silent for its grace period, one machine at a
  * time, and only while no etcd member reports a leader. Asks for approval unless `guards.quorumLoss` is `power-cycle` and another machine
  * confirms the outage. Also asks about a machine that is off or was last seen in maintenance, and after one that did not come back.
+ * After a blackout it waits for a cold start instead.
  */
 export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): BuiltinGuard {
   const { clock, incidents, reservations, store } = runtime;
@@ -77,6 +80,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (own) return refuse(`run ${own.run} has already switched its power, and it has not served since. Check its console`);
     const incident = await incidents.of(machine);
     if (incident?.state === "open" && incident.ended) return refuse(`an operator stopped its recovery (${incident.ended.why})`);
+    if (await isDownInBlackout(store, machine, clock.now())) return wait(blackoutReason);
     if (isOnTrial(await ports.restrictions.trials.of(machine), clock.now()))
       return wait("a configuration is on trial, and the machine may return when Talos reverts it");
     const hindrance = hindranceOfActivity(await answerOrReason(() => ports.power.of(machine).activity()));

@@ -84,7 +84,7 @@ export async function clusterDown(
     subject: "shut-down",
     severity: "normal",
     what: `The Kubernetes API is down because Lightsout shut down ${listed(shed)} during a power failure`,
-    why: "Lightsout starts the machines again when utility power is stable and the battery has recharged",
+    why: "Lightsout starts the machines again when the UPS reports stable utility power and a recharged battery",
     commands: [lightsout("why", shed[0])],
   };
 }

@@ -14,6 +14,7 @@ import {
   type Switched,
   switchesOn,
 } from "#events";
+import { isDownInBlackout } from "../blackout/records.ts";
 import { lastRenewal } from "../fleet/leases.ts";
 import { leftAlone } from "../fleet/restrictions.ts";
 import { bootTimeout } from "../probes/lost.ts";
@@ -144,7 +145,7 @@ export async function withFailureTimes(
  *
  * A machine whose BMC reads Off has lost its power, not its network, so it does not count as lost. Otherwise several such machines would
  * make a storm, and the storm would keep Lightsout from switching them on. A Wake-on-LAN machine that is only silent does count, because a
- * dead switch makes it silent too.
+ * dead switch makes it silent too. A machine that is booting after a blackout does not count either.
  *
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
@@ -160,9 +161,9 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
   return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 
-async function hasLostPower(machine: Machine, { store }: OutageSources): Promise<boolean> {
+async function hasLostPower(machine: Machine, { clock, store }: OutageSources): Promise<boolean> {
   const off = await offSince(store, machine.name);
-  return off !== undefined && (off.isProven || !wakesOnly(machine));
+  return (off !== undefined && (off.isProven || !wakesOnly(machine))) || isDownInBlackout(store, machine.name, clock.now());
 }
 
 /**

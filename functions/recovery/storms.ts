@@ -1,6 +1,7 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, resyncMs, type Storm } from "#events";
+import { blackoutRecord } from "../blackout/records.ts";
 import { fleet, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 import { stormProblem } from "./storm-problem.ts";
@@ -36,7 +37,9 @@ export function stormsController(options: {
     // The fleet picture may lag, so the store itself must confirm that a storm is over.
     const ends = before.some(({ calm, group }) => calm === undefined && !seen.includes(group));
     const groups = ends ? [...new Set([...seen, ...(await readStorms(nodes, sources, limits))])] : seen;
-    const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), limits.cooldownMs);
+    // A storm that has turned out to be a blackout needs no cooldown, because the network has not failed.
+    const cooldownMs = (await blackoutRecord.inPicture(runtime.picture))?.confirmed ? 0 : limits.cooldownMs;
+    const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), cooldownMs);
     const after = next(before);
     // Report to people before writing the storms: if this worker dies in between, another one reports them again.
     const reported = reportedOf(after);

@@ -36,6 +36,7 @@ export const powerTitles: TitleTable = {
   },
   withResult: {
     "who is to come back": "List the machines to start",
+    "who was not started": "List the machines that are still down",
   },
   bookkeeping: {
     "see that its BMC answers": "Read the power state",

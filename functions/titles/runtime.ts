@@ -33,6 +33,7 @@ export const runtimeTitles: TitleTable = {
     report: "Record a Kubernetes Event",
     "record the request": "Record the request",
     "what speaks against {name}": "Check whether to skip $1",
+    "end the battery shutdown of {name}": "Record that $1 no longer waits for its UPS",
     "{step}: why not": "$1 (find the cause)",
     "{step}: last reading": "$1 (last reading)",
     "{step} after the answer": "$1 (after the approval)",

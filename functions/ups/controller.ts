@@ -1,4 +1,5 @@
 import {
+  bucketCopy,
   type Controller,
   createRecords,
   defineTimers,
@@ -6,18 +7,20 @@ import {
   isSameJson,
   type LedgerEntry,
   type Problem,
+  powerRecord,
   type Round,
   type RuntimeContext,
   renderProblem,
   type Worker,
 } from "#events";
+import { blackoutRecord } from "../blackout/records.ts";
 import type { Ports } from "../define.ts";
 import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
 import { problemsOfStuck, problemsOfUps } from "./problems.ts";
-import { nextSeen, type UpsSeen } from "./rules/battery.ts";
+import { isPastRuntime, nextSeen, type UpsSeen } from "./rules/battery.ts";
 import { nextUpsFaults } from "./rules/ups-faults.ts";
 import { supplyOf } from "./rules/ups-status.ts";
-import { createReturn, createShutdown } from "./sequences.ts";
+import { createReturn, createShutdown, findStranded } from "./sequences.ts";
 
 /** After a longer pause between two readings, nobody knows what happened in between. */
 const gapMs = 60_000;
@@ -51,8 +54,10 @@ export function upsController(
     const [ledger, capacity] = await Promise.all([picture.records<LedgerEntry>("ledger"), picture.records<string[]>("capacity")]);
     const storage = new Set(capacity.get(storageKey)?.value);
     const round = { seen, ledger, storage, feedsOf: (machine: string) => feedsOf(machine, supplies, seen) };
+    const powers = await bucketCopy(picture, "seen");
+    const isBlackout = (await blackoutRecord.inPicture(picture))?.confirmed !== undefined;
     const entries = [
-      ...seen.flatMap((one) => problemsOfUps(one, clock.now())),
+      ...seen.flatMap((one) => problemsOfUps(one, clock.now(), { ...findStranded(one, supplies, round, powers), isBlackout })),
       ...problemsOfStuck("off", await shutDown(round)),
       ...problemsOfStuck("back", await bringBack(round)),
     ];
@@ -97,6 +102,10 @@ function createReader(
   const records = createRecords<UpsSeen>(store.kv, "capacity");
   const unread: UpsSeen = { name, on: "unknown" };
   const withoutNumbers = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
+  const doMostBmcsAnswer = async (): Promise<boolean> => {
+    const powers = powerRecord.allIn(await bucketCopy(picture, "seen")).filter(({ machine }) => supply.feeds.has(machine));
+    return 2 * powers.filter(({ silent }) => silent).length <= powers.length;
+  };
   let logged: UpsSeen["on"] | undefined;
   return async (signal) => {
     const reading = await device.read(signal).catch(explain);
@@ -108,9 +117,12 @@ function createReader(
     // A few missed readings do not start the count again.
     if (on !== "unknown") supplyTimers({ picture }).set(name, { on, since: same.since, at });
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
+    const bmcsAnswer = on === "unknown" && (await doMostBmcsAnswer());
     const stored = await records.change(upsKey(name), (before = unread) => {
       const faults = nextUpsFaults(before.faults ?? [], reading, time.now);
-      const next = { ...nextSeen(before, reading, supply, time), ...(faults.length > 0 && { faults }) };
+      const read = nextSeen(before, reading, supply, time);
+      const isOutlasted = bmcsAnswer && isPastRuntime(read, time.now);
+      const next = { ...read, ...(faults.length > 0 && { faults }), ...(isOutlasted && { isOutlasted }) };
       return isSameJson(withoutNumbers(before), withoutNumbers(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs
         ? undefined
         : next;

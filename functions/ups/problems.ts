@@ -6,9 +6,34 @@ import { announcesShutdown, dischargeRemedy, doubtOf } from "./rules/ups-status.
 const unreadMs = 120_000;
 const flickerMs = 30_000;
 
+/** What else is known about the machines of a UPS. */
+interface Fed {
+  /** The machines that were shut down, and wait for a UPS that cannot be read. */
+  readonly stranded: readonly string[];
+  /** The one of them that runs the NUT server. */
+  readonly host?: string | undefined;
+  /** The site has lost power, which is a problem of its own. */
+  readonly isBlackout: boolean;
+}
+
+/** Machines that only a person can start, because Lightsout waits for a NUT server that may need them. */
+function strandedProblem({ isOutlasted, name }: UpsSeen, { host, stranded }: Fed): Problem {
+  const sign = isOutlasted ? ". Its battery would be empty by now, and the BMCs still respond" : "";
+  return {
+    kind: "battery-back",
+    subject: name,
+    severity: "urgent",
+    what: `Utility power is probably back, but these machines stay off until you start them: ${listed(stranded)}`,
+    why: `UPS ${name} cannot be read${host === undefined ? "" : `, because its NUT server runs on ${host}`}${sign}`,
+    machines: stranded,
+    hands: "Check that utility power is back",
+    commands: [...(host === undefined ? [] : [lightsout("power on", host, "--confirm", host)]), lightsout("cold-start")],
+  };
+}
+
 /** What people must know about a UPS. A flicker and a single missed reading are left out. */
-export function problemsOfUps(seen: UpsSeen, now: number): Problem[] {
-  const { at = 0, discharge, name, on, outage, reading } = seen;
+export function problemsOfUps(seen: UpsSeen, now: number, fed: Fed): Problem[] {
+  const { at = 0, discharge, isOutlasted, name, on, outage, reading } = seen;
   const evidence = reading ? readingText(reading) : (seen.why ?? "");
   const doubt = reading && doubtOf(reading);
   const about = {
@@ -24,8 +49,10 @@ export function problemsOfUps(seen: UpsSeen, now: number): Problem[] {
   }
   const isAtRisk = outage !== undefined || reading?.status.includes("LB");
   if (on === "unknown" && (isAtRisk || now - at >= unreadMs)) {
+    if (fed.stranded.length > 0 && (isOutlasted || !isAtRisk)) return [strandedProblem(seen, fed)];
     const what = `${outage ? outageText(seen) : `The state of UPS ${name} is unknown`}: its machines will not be shut down or powered back on`;
-    return [{ ...about, severity: isAtRisk ? "urgent" : "normal", what }];
+    const isUrgent = isAtRisk && !(isOutlasted && fed.isBlackout);
+    return [{ ...about, machines: fed.stranded, severity: isUrgent ? "urgent" : "normal", what }];
   }
   if (!outage || (!outage.reachedStage && outage.batteryMs < flickerMs)) return [];
   const until = reading && announcesShutdown(reading) ? "" : ", until upsd is restarted";

@@ -1,5 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import {
+  type BucketCopy,
   batteryBackRequested,
   batteryOffRequested,
   bucketCopy,
@@ -11,6 +12,7 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
+import type { Supply } from "../fleet/supplies.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
@@ -120,6 +122,22 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
     await orders.give({ machine }, causes.get(machine) ?? "");
     return stuck;
   };
+}
+
+/** The shed machines that are off, and wait for a UPS that cannot be read. `host` is the one that runs its NUT server. */
+export function findStranded(
+  { name, on }: UpsSeen,
+  supplies: readonly Supply[],
+  { feedsOf, ledger }: Round,
+  powers: BucketCopy<"seen">,
+): { readonly stranded: readonly string[]; readonly host?: string | undefined } {
+  const supply = supplies.find((one) => one.name === name);
+  if (on !== "unknown" || !supply) return { stranded: [] };
+  const stranded = [...ledger.values()]
+    .flatMap(({ value: { machine, shed } }) => (shed && supply.feeds.has(machine) ? machine : []))
+    .filter((machine) => feedsOf(machine).every((feed) => feed.on !== "mains") && powerRecord.in(powers, machine)?.state !== "on")
+    .toSorted();
+  return { stranded, host: stranded.find((machine) => machine === supply.host) };
 }
 
 /** `causes` has the shed machines whose mains is steady again. `stuck` has those that cannot be brought back. */

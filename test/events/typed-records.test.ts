@@ -27,6 +27,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/api-outage.now apiOutageRecord",
     "seen/attention.delays delaysRecord",
     "seen/baseline.* baselineRecord",
+    "seen/blackout.now blackoutRecord",
     "seen/bmc-alerts.* alertsRecord",
     "seen/boot-signal.* signalRecord",
     "seen/boots.* bootsRecord",

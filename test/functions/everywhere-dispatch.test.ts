@@ -92,6 +92,29 @@ const blackout: Story = {
   expected: ["ssd-01 without etcd", "cp-01 without etcd", "gpu-01 with etcd"],
 };
 
+test("cold-start, worker killed at every point: a request that is no longer needed is withdrawn, and starts nothing", async () => {
+  const world = (clock: Clock) => {
+    const fake = createFakeWorld(clock, { machines: [{ name: "gpu-01", off: true }] });
+    void clock.sleep(300_000).then(() => fake.machine("gpu-01").press("on"));
+    return fake;
+  };
+  const scenario = { world, ports: ({ ports }) => ports, guards: guardsOf, data: {} };
+  const histories = await crashEverywhere(coldStart, scenario, () => undefined, { at: notTheSameLookAgain() });
+  expect(histories.length).toBeGreaterThan(5);
+  for (const { reason, status } of histories) expect([status, reason]).toEqual(["ok", "the machines were powered on meanwhile"]);
+});
+
+test("cold-start, worker killed at every point: it fails if it has started none of the machines that are needed", async () => {
+  const world = (clock: Clock, store: EventStore) => {
+    const fake = createFakeWorld(clock, { machines: [{ name: "gpu-01", off: true }] });
+    const restrictions = { ...fake.ports.restrictions, whyLeftAlone: async () => "held by alice" };
+    return { ...fake, store, ports: { ...fake.ports, restrictions } };
+  };
+  const scenario = { world, ports: ({ ports }) => ports, guards: guardsOf, data: {}, meanwhile: agreeing };
+  for (const { reason, status } of await crashEverywhere(coldStart, scenario, () => undefined, { at: notTheSameLookAgain() }))
+    expect([status, reason]).toEqual(["failed", expect.stringContaining("still down: gpu-01 (held by alice)")]);
+});
+
 const kubernetes: Story = {
   spec: kubernetesUpgrade,
   data: { version },

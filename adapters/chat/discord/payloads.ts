@@ -5,7 +5,7 @@ import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 const component = { row: 1, button: 2 } as const;
 const option = { subcommand: 1, text: 3 } as const;
 const context = { server: 0, direct: 1 } as const;
-const styles = { approve: 3, refuse: 4, hold: 2, freeze: 2, acknowledge: 1, open: 5 } as const;
+const styles = { approve: 3, refuse: 4, hold: 2, freeze: 2, acknowledge: 1, "cold-start": 3, open: 5 } as const;
 
 /** The flags of a message. */
 export const flags = { onlyForSender: 64, silent: 4096 } as const;

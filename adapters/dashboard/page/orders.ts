@@ -236,6 +236,14 @@ export const retry = order("Try again", "Allows this workload or request to wake
   event("scale-up-requested", { cause }),
 );
 
+/** Starts the machines after a power failure. Its plan follows as an approval request. */
+export const coldStart = order(
+  "Cold start",
+  "Shows the power-on order, and asks for approval before it starts any machine.",
+  [reason],
+  (_, values) => event("cold-start-requested", values),
+);
+
 /** Stops all acts. It may be tried even while the board is not current. */
 export const freeze = order(
   "Freeze everything",

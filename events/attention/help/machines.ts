@@ -20,6 +20,15 @@ export const machineHelp = {
       step("If it should stay off, record that", "lightsout power off <machine>"),
     ],
   },
+  blackout: {
+    meaning: "Most machines were found off together, so the site has lost power. Their recoveries wait, and raise no other alarms.",
+    causes: "A utility power failure, a tripped breaker or an empty UPS battery, with firmware that stays off when power returns.",
+    steps: [
+      step("Check that power is stable, then start the machines in order and approve the plan", "lightsout cold-start"),
+      step("If a machine should stay off, record that", "lightsout power off <machine>"),
+    ],
+    notes: ["The problem is no longer urgent once a cold start is approved, and clears when the machines are back."],
+  },
   cut: {
     meaning: "A Lightsout run powered the machine off, and ended before powering it back on.",
     causes: "The run was cancelled or refused, or the machine's trust was lowered to observe.",

@@ -112,8 +112,9 @@ export const powerHelp = {
   },
   "battery-back": {
     meaning: "Utility power is back, but machines that were shut down to save battery are still down.",
-    causes: "They failed to boot, their BMCs are unreachable, or they are quarantined.",
+    causes: "They failed to boot, their BMCs are unreachable, or they are quarantined. Or the NUT server runs on one of them.",
     steps: [
+      step("If NUT is down, check that utility power is back, and start the machines", "lightsout cold-start"),
       step("See what stopped the machine", "lightsout why <machine>"),
       step("Fix the cause, and power the machine on", "lightsout power on <machine>"),
     ],

@@ -28,6 +28,8 @@ export interface UpsSeen {
   readonly at?: number;
   /** Mains and charge are as `back` demands. */
   readonly steady?: true;
+  /** It has been unreadable for longer than its battery could last, and the BMCs of its machines respond. So mains is probably back. */
+  readonly isOutlasted?: true;
   /** Set while it reports mains and a discharge at once. */
   readonly discharge?: Discharge;
   /** What it reports about itself. Kept while it cannot be read. */
@@ -40,6 +42,8 @@ export interface UpsSeen {
     readonly due: readonly { readonly pool: string; readonly since: number }[];
     readonly reachedStage: boolean;
     readonly low: boolean;
+    /** How long the battery would last, at the last reading on battery. */
+    readonly runtimeMs?: number;
   };
 }
 
@@ -47,6 +51,8 @@ export interface UpsSeen {
 const flickerMs = 30_000;
 /** A shutdown goes on for this long after the last reading, because the NUT server itself shuts down when the battery is low. */
 const unreadMs = 15 * 60_000;
+/** How long a battery is taken to last if its UPS does not say. */
+const defaultRuntimeMs = 30 * 60_000;
 
 /**
  * The state of a UPS after a reading, or after the reason why there is none.
@@ -84,8 +90,14 @@ export function nextSeen(
   // A stage stays reached although the runtime rises as machines go off. A low battery makes all stages due again.
   const kept = isLow && !outage?.low ? [] : (outage?.due ?? []);
   const due = [...kept, ...pools.filter((pool) => !kept.some((one) => one.pool === pool)).map((pool) => ({ pool, since: time.now }))];
-  return { ...seen, outage: { batteryMs, due, reachedStage: due.length > 0 || !!outage?.reachedStage, low: isLow || !!outage?.low } };
+  const reachedStage = due.length > 0 || !!outage?.reachedStage;
+  const left = reading.runtimeMs !== undefined && { runtimeMs };
+  return { ...seen, outage: { batteryMs, due, reachedStage, low: isLow || !!outage?.low, ...left } };
 }
+
+/** Whether a UPS that was lost during an outage would have an empty battery by now. Its shutdowns must have ended too. */
+export const isPastRuntime = ({ at = 0, on, outage }: UpsSeen, now: number): boolean =>
+  on === "unknown" && outage !== undefined && now - at >= Math.max(unreadMs, outage.runtimeMs ?? defaultRuntimeMs);
 
 /**
  * Since when a machine with these supplies must be off; `undefined` if it may run. It may run while one of them has not reached its stage,
@@ -103,6 +115,10 @@ export function batteryReason(feeds: readonly UpsSeen[]): string | undefined {
   const failed = feeds.find(({ outage }) => outage);
   return failed && !feeds.some(({ on, outage }) => on === "mains" && !outage) ? outageText(failed) : undefined;
 }
+
+/** Like `batteryReason`, for a cold start that a person approves. The NUT server may be among the machines that it starts. */
+export const coldStartObstacle = (feeds: readonly UpsSeen[]): string | undefined =>
+  batteryReason(feeds.filter(({ isOutlasted }) => !isOutlasted));
 
 /** Describes a UPS that has an outage. */
 export function outageText({ name, on }: UpsSeen): string {

@@ -3,9 +3,10 @@ import type { SiteStatus } from "#adapters/operator/port.ts";
 import { createGovernor } from "#adapters/power/governor.ts";
 import { parseConfig } from "#config/load.ts";
 import { machinesOf } from "#config/wire/machines.ts";
+import { openSupplies } from "#config/wire/powers.ts";
 import { createMemoryStore, DeviceError, withWriteHealth } from "#events";
 import { hardwareOf } from "#functions/fleet/drills.ts";
-import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
+import { createFakeTime, createFakeUps, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 import { inventoryOf, paces, startProcess } from "#test/simulate/process.ts";
 
@@ -99,8 +100,10 @@ export async function startSite({
   const connect = (machine: string, method: string) => (faults.login ? logIn(machine) : (fail(machine) ?? fail(`${machine} ${method}`)));
   const { credential } = talos;
   talos.credential = () => ({ ...credential(), roles: faults.roles ?? ["os:admin"] });
+  const ups = createFakeUps();
   const ports = {
     ...world.ports,
+    supplies: (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })),
     os: { ...world.ports.os, hasAddress },
     power: { of: (machine) => intercept(power.of(machine), ["state", "identity", "activity"], (method) => connect(machine, method)) },
     cluster: {
@@ -150,6 +153,7 @@ export async function startSite({
   const json = async (command: string) => JSON.parse((await cli(`${command} --json`)).out);
   return {
     world,
+    ups,
     faults,
     phones,
     controllers,

@@ -1,6 +1,6 @@
 import type { AttentionEntry } from "#events";
 import type { RunLine } from "../../../operator/port.ts";
-import { orders, stop } from "../orders.ts";
+import { coldStart, orders, stop } from "../orders.ts";
 import { route, setQuery, toMachine, toRun } from "../route.ts";
 import { capital, detailOf, span, when } from "../words.ts";
 import { html, type Mark, mark, section, type View } from "./marks.ts";
@@ -76,6 +76,8 @@ export function attentionLine(entry: AttentionEntry): Line {
   const culprit = actions?.find(({ verb }) => verb.startsWith("functions "))?.target;
   const to = run ? toRun(run) : (toMachines ?? (culprit && `#/functions?${new URLSearchParams({ q: culprit })}`));
   const revives = actions?.some(({ args, target, verb }) => verb === "revive" && target === machines[0] && !args);
+  const starts = actions?.some(({ verb }) => verb === "cold-start");
+  const button = revives ? orderButton(orders.revive, machines) : starts && orderButton(coldStart, [""]);
   const below = html`${why}${hands && html`<p>Manual step: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,
@@ -84,7 +86,7 @@ export function attentionLine(entry: AttentionEntry): Line {
     what,
     to,
     below: [below, troubleshooting(entry)],
-    action: revives ? orderButton(orders.revive, machines) : to && html`<a class="to small" href=${to}>Show</a>`,
+    action: button || (to && html`<a class="to small" href=${to}>Show</a>`),
   };
 }
 

@@ -1,0 +1,85 @@
+// When a site has lost power. Silent BMCs only raise the suspicion, because a failed network looks the same. BMCs that report Off confirm it.
+import { minuteMs, type PowerSeen } from "#events";
+
+/** A power failure of the site. Times are wall clock milliseconds. */
+export interface Blackout {
+  /** When the first of its machines was found off or silent. */
+  readonly since: number;
+  /** While it is only suspected: since when most machines are no longer off or silent. */
+  readonly easedAt?: number;
+  /** Absent while it is only suspected. Machines may be booting for `bootMs` after `startedAt`, the last sign of a start. */
+  readonly confirmed?: { readonly startedAt: number; readonly bootMs: number };
+}
+
+/** A machine whose power can be read. */
+export interface Witness {
+  readonly power: PowerSeen | undefined;
+  /** It is meant to serve, nobody has restricted it, and no run has powered it off. */
+  readonly isExpected: boolean;
+  /** Its Node is Ready. Without a Node, it is on. */
+  readonly serves: boolean;
+  readonly bootMs: number;
+}
+
+/** Machines that fail within this time have failed together. Their batteries may last for different times. */
+const togetherMs = 30 * minuteMs;
+/** Some BMCs need this much longer than others to start when power returns. */
+const bmcStartMs = 10 * minuteMs;
+
+/** Why the recovery of a machine in a blackout waits. */
+export const blackoutReason = "the site lost power. To start its machines in order: lightsout cold-start";
+
+const timeOf = (iso: string | undefined): number => Date.parse(iso ?? "") || 0;
+
+/** Whether the BMC or the outlets report Off now, and can be believed. */
+export const readsOff = (power: PowerSeen | undefined): boolean =>
+  power?.state === "off" && !power.silent && !power.unproven && !power.disproved;
+
+/** Whether the machine may have no power: it seems off, or its BMC does not respond. A BMC that rejects the login has power. */
+export const seemsDark = ({ silent, state }: PowerSeen): boolean => (silent ? (silent.cause ?? "silence") === "silence" : state === "off");
+
+/** Whether the blackout explains that a machine does not serve: the machine is not known to be on, or may still be booting. */
+export function isInBlackout({ confirmed }: Blackout, power: PowerSeen | undefined, now: number): boolean {
+  if (!confirmed) return false;
+  return !power || seemsDark(power) || Math.abs(now - confirmed.startedAt) < confirmed.bootMs;
+}
+
+/** Since when most of the witnesses have been dark, if they became so together. */
+function darkTogetherSince(witnesses: readonly Witness[]): number | undefined {
+  const times = witnesses
+    .flatMap(({ isExpected, power, serves }) =>
+      isExpected && !serves && power && seemsDark(power) ? timeOf(power.state === "off" ? power.since : power.silent?.since) : [],
+    )
+    .toSorted((one, other) => one - other);
+  // A machine that is meant to be off says nothing about the site's power, unless it runs.
+  const voters = witnesses.filter(({ isExpected, power }) => isExpected || (power?.state === "on" && !power.silent));
+  const most = Math.max(2, Math.floor(voters.length / 2) + 1);
+  return times.find((time, index) => (times[index + most - 1] ?? Number.POSITIVE_INFINITY) - time <= togetherMs);
+}
+
+function nextSuspected(before: Blackout | undefined, witnesses: readonly Witness[], now: number): Blackout | undefined {
+  const since = darkTogetherSince(witnesses);
+  if (since !== undefined) return { since: Math.min(since, before?.since ?? since) };
+  if (!before) return undefined;
+  const { easedAt = now } = before;
+  return Math.abs(now - easedAt) < bmcStartMs ? { since: before.since, easedAt } : undefined;
+}
+
+/** The blackout after the latest readings; `undefined` if there is none, or it is over. */
+export function nextBlackout(before: Blackout | undefined, witnesses: readonly Witness[], now: number): Blackout | undefined {
+  const expected = witnesses.filter(({ isExpected }) => isExpected);
+  if (!before?.confirmed) {
+    const suspected = nextSuspected(before, witnesses, now);
+    if (!suspected) return undefined;
+    const { since } = suspected;
+    const off = expected.filter(({ power, serves }) => !serves && readsOff(power) && timeOf(power?.since) >= since);
+    const bootMs = expected.reduce((longest, one) => Math.max(longest, one.bootMs), 0);
+    return off.length < 2 ? suspected : { since, confirmed: { startedAt: now, bootMs } };
+  }
+  const { bootMs } = before.confirmed;
+  const startOf = ({ power }: Witness): number => (power?.state === "on" ? Math.min(now, timeOf(power.since)) : 0);
+  const startedAt = expected.reduce((last, one) => Math.max(last, startOf(one)), before.confirmed.startedAt);
+  const mayBoot = Math.abs(now - startedAt) < bootMs;
+  const lasts = expected.some(({ power, serves }) => readsOff(power) || (mayBoot && !serves));
+  return lasts ? { since: before.since, confirmed: { startedAt, bootMs } } : undefined;
+}

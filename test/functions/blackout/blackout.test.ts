@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import { menuItems } from "#adapters/chat/port.ts";
+import { triggerMistake } from "#config/wire/function-triggers.ts";
+import { type Site, startSite } from "../readiness/site.ts";
+
+const minutes = 60_000;
+const names = ["cp-1", "cp-2", "cp-3", "w-1", "w-2", "w-3"];
+const people = { kim: { role: "operator" } };
+const stayOff = (world) => world.machines().map(({ host }) => Object.assign(host, { whenMainsReturn: "off", bootMs: 2 * minutes }));
+
+const problemsOf = async (site: Site) => (await site.status()).problems.filter(({ severity }) => severity !== "news");
+const questionsOf = async (site: Site) => (await site.json("questions")).questions;
+const notReady = ({ world }: Site) => world.machines().flatMap((box) => (box.isReady() ? [] : box.name));
+const lastMessage = ({ phones }: Site) => phones.of("kim").at(-1);
+
+async function cutPower(site: Site, machines = names) {
+  for (const hasMains of [false, true]) {
+    for (const name of machines) site.world.machine(name).feed(hasMains);
+    await site.pass(hasMains ? 3 : 8);
+  }
+}
+
+async function expectOneProblem(site: Site, what: string) {
+  expect(await problemsOf(site)).toMatchObject([{ kind: "blackout", severity: "urgent", what, commands: ["lightsout cold-start"] }]);
+  expect(await questionsOf(site)).toEqual([]);
+}
+
+/** Approves the cold start, and returns the kinds of all problems that are listed while it runs. */
+async function finishColdStart(site: Site, approve = async () => site.cli(`approve ${(await questionsOf(site))[0].run} --yes`)) {
+  await site.pass(0.5);
+  await approve();
+  const kinds = new Set();
+  for (let minute = 0; minute < 9; minute += 1) {
+    await site.pass(1);
+    for (const { kind, severity } of await problemsOf(site)) kinds.add(`${severity} ${kind}`);
+  }
+  expect(await problemsOf(site)).toEqual([]);
+  return [...kinds];
+}
+
+test("after a blackout there is one problem, and two buttons bring everything back without another alarm", async () => {
+  const site = await startSite({ names, before: stayOff, ofSite: { people }, notifies: ["kim"] });
+  await cutPower(site);
+  await expectOneProblem(site, "The site lost power: 6 machines are off");
+  await site.phones.press("kim", lastMessage(site), "Cold start");
+  const kinds = await finishColdStart(site, async () => {
+    expect(await problemsOf(site)).toMatchObject([{ kind: "question", severity: "urgent" }]);
+    await site.phones.press("kim", lastMessage(site), "Approve");
+  });
+  expect([kinds, notReady(site)]).toEqual([["normal blackout"], []]);
+  expect(site.world.machines().map(({ writes }) => writes.map(({ verb }) => verb))).toEqual(names.map(() => ["power-on"]));
+});
+
+test("workers that stay off after the control planes have started by themselves get no approval requests of their own", async () => {
+  const site = await startSite({ names, before: stayOff, ofSite: { people, trust: "ask" } });
+  for (const name of names.slice(0, 3)) site.world.machine(name).host.whenMainsReturn = "on";
+  await site.cli("power off w-3 --hard");
+  await site.pass(1);
+  await cutPower(site);
+  await site.pass(12);
+  await expectOneProblem(site, "The site lost power: 2 machines are off");
+  expect(await site.phones.write("kim", "cold_start")).toContain("Power on 2 machines");
+  expect([await finishColdStart(site), notReady(site)]).toEqual([["normal blackout"], ["w-3"]]);
+});
+
+test("a blackout that spares the control planes is no mass failure, also while its machines boot by hand", async () => {
+  const workers = ["w-1", "w-2", "w-3", "w-4"];
+  const site = await startSite({ names: [...names, "w-4"], before: stayOff });
+  await cutPower(site, workers);
+  await expectOneProblem(site, "The site lost power: 4 machines are off");
+  await site.cli("cold-start");
+  await site.pass(0.5);
+  for (const name of workers) site.world.machine(name).press("on");
+  await site.pass(1.5);
+  expect(await problemsOf(site)).toMatchObject([{ kind: "blackout", severity: "normal" }]);
+  await site.pass(3);
+  expect([await problemsOf(site), await questionsOf(site), notReady(site)]).toEqual([[], [], []]);
+});
+
+test("Lightsout finds a blackout that it has not seen begin, and names the machine that it cannot start", async () => {
+  const site = await startSite({ worker: { bmc: { kind: "none" } }, before: (world) => world.machines().map((box) => box.press("off")) });
+  await site.pass(5);
+  await expectOneProblem(site, "The site lost power: 4 machines are off");
+  expect((await problemsOf(site))[0].hands).toContain("w-1");
+});
+
+test("if NUT goes down with its machine, that machine is offered once the BMCs have outlasted the battery", async () => {
+  const ups = { rack: { server: "192.0.2.13", off: [{ pools: ["general"], after: "1m" }] } };
+  const site = await startSite({ worker: { pool: "general" }, ofSite: { ups } });
+  site.ups.set("OB DISCHRG", { charge: 90, runtimeMs: 16 * minutes });
+  await site.pass(3);
+  site.ups.silent = true;
+  await site.pass(1);
+  expect((await site.json("why w-1")).answer).toContain("will not be shut down or powered back on");
+  await site.cli("cold-start");
+  await site.pass(14);
+  expect((await site.cli("runs")).out).toMatch(/cold-start.*refused/);
+  expect((await problemsOf(site)).flatMap(({ commands }) => commands)).toEqual(["lightsout doctor"]);
+  await site.pass(2);
+  const commands = ["lightsout power on w-1 --confirm w-1", "lightsout cold-start"];
+  expect(await problemsOf(site)).toMatchObject([{ kind: "battery-back", severity: "urgent", commands }]);
+
+  await site.cli("cold-start");
+  await site.pass(0.5);
+  await site.cli(`approve ${(await questionsOf(site))[0].run} --yes`);
+  await site.pass(3);
+  expect(notReady(site)).toEqual([]);
+  expect(await site.running.worker.runtime.ledger.of("w-1")).not.toHaveProperty("shed");
+});
+
+test("a site keeps a chat command of its own that is named cold-start", () => {
+  const command = { name: "cold-start", takes: "", does: "Start the lab", args: [] };
+  expect(triggerMistake({ acts: [], on: { type: "cold-start", command } }, [])).toBeUndefined();
+  expect(menuItems([command], 100).filter(({ name }) => name === "cold-start")).toEqual([command]);
+});
