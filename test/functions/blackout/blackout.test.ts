@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import { menuItems } from "#adapters/chat/port.ts";
 import { triggerMistake } from "#config/wire/function-triggers.ts";
 import { type Site, startSite } from "../readiness/site.ts";
+import { startRig } from "../rig.ts";
+import { clusterless } from "#adapters/cluster/clusterless.ts";
 
 const minutes = 60_000;
 const names = ["cp-1", "cp-2", "cp-3", "w-1", "w-2", "w-3"];
@@ -82,6 +84,18 @@ test("Lightsout finds a blackout that it has not seen begin, and names the machi
   await site.pass(5);
   await expectOneProblem(site, "The site lost power: 4 machines are off");
   expect((await problemsOf(site))[0].hands).toContain("w-1");
+});
+
+test("a site without a cluster has the same problem, until its machines are on", async () => {
+  const rig = await startRig({ machines: ["a", "b", "c"], functions: [], watch: ["power", "blackout", "attention"] });
+  Object.assign(rig.ports.cluster, clusterless);
+  const kinds = [];
+  for (const to of ["on", "off", "on"]) {
+    for (const box of rig.world.machines()) if (box.power() !== to) box.press(to);
+    await rig.clock.sleep(3 * minutes);
+    kinds.push((await rig.runtime.attention.all()).map(({ kind }) => kind));
+  }
+  expect(kinds).toEqual([[], ["blackout"], []]);
 });
 
 test("if NUT goes down with its machine, that machine is offered once the BMCs have outlasted the battery", async () => {
