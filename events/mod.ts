@@ -176,7 +176,7 @@ export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
-export { isUnordered, restartedBy, restartedOtherwise, restartsMachine } from "./restarts.ts";
+export { restartedBy, restartedOtherwise, restartsMachine } from "./restarts.ts";
 export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./rounds.ts";
@@ -233,6 +233,7 @@ export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker
 export { createSecrets, minSecretLength, type Secrets, type SiteSecrets } from "./secrets.ts";
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy, healthyRecord } from "./seen-healthy.ts";
+export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";

@@ -28,7 +28,7 @@ export interface Use {
   readonly run: string;
   /** The machine that the run works on, if it was given. */
   readonly machine?: string;
-  /** One of the site's own functions caused the run. Absent up to 0.5.0. */
+  /** One of the site's functions or programs caused the run. Absent up to 0.5.0, and for programs up to 0.6.0. */
   readonly isBySite?: true;
   /** Wall clock milliseconds. */
   readonly at: number;

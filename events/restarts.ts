@@ -13,13 +13,6 @@ export function siteEmitter({ event }: Pick<ActIntent, "event">, specs: readonly
   return emitter === undefined ? undefined : specs.find(({ id, own }) => id === emitter && own === "added");
 }
 
-/** Whether no person has ordered or approved the run. A site's external event is a hint, even if it is sent with a person's token. */
-export function isUnordered(run: Pick<ActIntent, "event" | "function">, specs: readonly FunctionSpec[]): boolean {
-  if (run.event.lsauto) return !run.event.lsapproved;
-  const decider = run.function.own === "added" ? run.function : siteEmitter(run, specs);
-  return decider?.on.origin === "external";
-}
-
 export const restartedBy = (run: string, machine: string): string =>
   `no restart was needed, because run ${run} has already restarted ${machine}`;
 export const restartedOtherwise = (machine: string): string =>

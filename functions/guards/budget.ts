@@ -9,7 +9,7 @@ import {
   type Reservations,
   type Use,
 } from "#events";
-import { createIsBySite, isPreflight } from "../rules/acts.ts";
+import { isPreflight } from "../rules/acts.ts";
 import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
 import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
@@ -39,14 +39,12 @@ const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function
 /**
  * Limits restarts that no operator requested: recoveries, repairs, and restarts by programs and your own functions. When a budget is used
  * up, a recovery or repair waits before its first action, and a request is refused. Both show the command that overrides the limit. A run
- * reserves its share of the budget before it powers the machine off, and keeps it. Your functions have their own budget for the fleet,
- * and never use up a machine's last recovery.
+ * reserves its share of the budget before it powers the machine off, and keeps it. Your functions and programs each have their own
+ * budget for the fleet, and never use up a machine's last recovery.
  */
 export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): BuiltinGuard {
   const { reservations, now, specs = [] } = options;
-  const limited = specs.filter(({ limit, own }) => limit && own);
-  const isBySite = createIsBySite(specs);
-  const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, limited, isBySite(intent));
+  const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, specs);
   const usesBudget = (intent: ActIntent): boolean => budgetsFor(intent).length > 0;
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!usesBudget(intent)) return allow("it uses no budget");
@@ -73,7 +71,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     );
   };
   const giveBack = async (machine: string, use: string): Promise<void> => {
-    for (const key of budgetKeysOf(machine, limited)) await reservations.giveBack(key, use);
+    for (const key of budgetKeysOf(machine, specs)) await reservations.giveBack(key, use);
   };
   return {
     name: "budget",

@@ -7,7 +7,8 @@ import {
   ignoreDeviceFailure,
   isFinished,
   isRepair,
-  isUnordered,
+  deciderOf,
+  senders,
   journalSubject,
   lastDisruption,
   lastStart,
@@ -21,7 +22,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { createIsBySite, mayStopWork, recovers } from "../rules/acts.ts";
+import { mayStopWork, recovers } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { countOf, groupOf } from "../upgrade/rules/rollout-plan.ts";
 
@@ -38,8 +39,9 @@ const freshMs = 60_000;
 const idleMs = 15 * 60_000;
 
 /**
- * Makes the restarts of your own functions take turns, `upgrade.maxUnavailable` at a time, unless an operator requested them. A turn lasts
- * from the cordon until the machine is back. Recoveries, repairs and power-offs neither wait nor count.
+ * Makes restarts by your functions and programs take turns, `upgrade.maxUnavailable` at a time. A pool with its own value is counted
+ * separately. A turn lasts from the cordon until the machine is back. While its machine is running, a run gives up its turn if it needs
+ * approval or is idle for 15 minutes. Recoveries, repairs and power-offs neither wait nor count.
  */
 export function turnsGuard(
   ports: Pick<Ports, "cluster" | "inventory" | "policy">,
@@ -47,7 +49,6 @@ export function turnsGuard(
 ): BuiltinGuard {
   const { cluster, inventory, policy } = ports;
   const records = createRecords<{ readonly uses: readonly Turn[] }>(store.kv, "reservations");
-  const isBySite = createIsBySite(specs);
   let sizes: ReadonlyMap<string, readonly unknown[]> | undefined;
 
   const groupOfMachine = (machine: string): string => groupOf(inventory.machine(machine).pool, policy);
@@ -92,9 +93,9 @@ export function turnsGuard(
   const concerns = (intent: ActIntent): boolean => {
     const { function: spec } = intent;
     if (recovers(intent) || isRepair(builtinTypeOf(spec.on))) return false;
-    return isBySite(intent) && restartsMachine(spec) && mayStopWork(intent) && isUnordered(intent, specs);
+    return restartsMachine(spec) && mayStopWork(intent) && senders[deciderOf(intent, specs)].takesTurns;
   };
-  const exempt = allow("this action does not start an unattended restart by one of your functions");
+  const exempt = allow("this action does not start a restart by a function or a program");
   return {
     name: "turns",
     reserves: true,

@@ -6,12 +6,11 @@ import {
   builtinTypeOf,
   configApplyRequested,
   controlPlaneLost,
-  type FunctionSpec,
   fencedNodeBooted,
-  functionsIn,
   isBuiltinThat,
   isRecovery,
   isRepair,
+  isUnattended,
   nodeReturnedLate,
   orderedBy,
   recoveryRequested,
@@ -27,16 +26,6 @@ import { type Traits, traitsOf } from "./traits.ts";
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
   intent.function.recovery ? undefined : orderedBy(intent.event);
-
-/** Whether a program or a site's function decided on this run, and no person has approved it as part of a plan. */
-export const isUnattended = ({ event }: Pick<ActIntent, "event">): boolean => event.lsauto === true && !event.lsapproved;
-
-/** Returns a function that says whether a run belongs to a function that the site has added, or was caused by one. */
-export function createIsBySite(specs: readonly FunctionSpec[]): (run: Pick<ActIntent, "event" | "function">) => boolean {
-  // A function that was removed since is the site's too.
-  const standard = new Set(specs.filter(({ own }) => own !== "added").map(({ id }) => id));
-  return ({ event, function: spec }) => spec.own === "added" || functionsIn(event).some((id) => !standard.has(id));
-}
 
 /** Whether a run caused this event, and not one of Lightsout's controllers or a sender outside. */
 export const isEmitted = ({ event }: Pick<ActIntent, "event">): boolean => event.lschain !== undefined;

@@ -5,20 +5,24 @@ import {
   type FunctionSpec,
   functionsIn,
   isGpuRepair,
+  isUnattended,
+  type Payer,
+  payerOf,
+  senders,
   parseRate,
   type Rate,
   reboots,
   switchesOff,
   type Use,
 } from "#events";
-import { incidentOf, isEmitted, isNameConfirmed, isUnattended, mayStopWork, recovers, revives } from "./acts.ts";
+import { isNameConfirmed, mayStopWork, recovers, revives } from "./acts.ts";
 
 /** One counter of restarts, with the rates that limit it. */
 export interface Budget {
   readonly key: string;
   readonly whose: string;
   readonly rates: readonly Rate[];
-  /** The use is one of the site's functions. */
+  /** The use leaves the machine's last recovery alone. */
   readonly isBySite?: boolean;
   /** The uses that count for this run. Default: all. */
   readonly counted?: (used: readonly Use[]) => readonly Use[];
@@ -35,58 +39,53 @@ export const isRestart = (verb: ActVerb): boolean => switchesOff(verb) || reboot
 /**
  * The budgets that an act counts against. The out-of-service taint uses none: the machine is already off. Nor does the shutdown of a
  * machine that has started only because a revival has cut its mains.
- *
- * @param limited the site's functions that have a limit
- * @param isBySite one of the site's functions has caused the run
  */
-export function budgetsUsedBy(intent: ActIntent, limited: readonly FunctionSpec[], isBySite: boolean): Budget[] {
+export function budgetsUsedBy(intent: ActIntent, specs: readonly FunctionSpec[]): Budget[] {
   const { event, function: spec, machine } = intent;
   if (!mayStopWork(intent) || (revives(intent) && (intent.hasCut || isNameConfirmed(intent)))) return [];
   const isStandard = spec.own !== "added";
   if (!spec.limit && !spec.acts.some(isRestart)) return [];
   // A function that reports a loss must not keep the machine from being recovered.
   const causes = event.lsapproved || (isStandard && recovers(intent)) ? [] : functionsIn(event);
-  return [
-    ...(spec.limit || isUnattended(intent) ? budgetsOf(intent, isBySite && !isVerifiedLoss(intent)) : []),
-    ...limited.filter(({ id }) => id === spec.id || causes.includes(id)).flatMap((cause) => limitsOf(cause, machine)),
-  ];
+  const limited = withLimit(specs).filter(({ id }) => id === spec.id || causes.includes(id));
+  const ofSite = spec.limit || isUnattended(intent) ? budgetsOf(intent, payerOf(intent, specs)) : [];
+  return [...ofSite, ...limited.flatMap((cause) => limitsOf(cause, machine))];
 }
 
-/** Whether the run recovers a machine that Lightsout has itself found to be lost. Then it does not matter whose function is involved. */
-const isVerifiedLoss = (intent: ActIntent): boolean =>
-  recovers(intent) && (intent.function.own !== "added" || (incidentOf(intent.event) !== undefined && !isEmitted(intent)));
+const withLimit = (specs: readonly FunctionSpec[]): FunctionSpec[] => specs.filter(({ limit, own }) => limit && own);
 
-/** Leaves out what the site's functions have used since the last other use. So a machine's last recovery is never theirs to spend. */
+/** Leaves out what functions and programs have used since the last other use. So a machine's last recovery is never theirs to spend. */
 const withoutLatestOfSite = (used: readonly Use[]): readonly Use[] => used.slice(0, used.findLastIndex((use) => !use.isBySite) + 1);
 
-/** GPU repairs and the site's functions have their own budgets for the fleet, so that they cannot keep a lost machine from being recovered. */
-const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
-const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };
-const ofFunctions = { key: "fleet-functions", whose: "the fleet's budget for your functions" };
+/** GPU repairs, functions and programs have their own budgets for the fleet, so that they cannot keep a lost machine from being recovered. */
+const fleetBudgets = {
+  recoveries: { key: "fleet", whose: "the fleet's budget" },
+  gpus: { key: "fleet-gpus", whose: "the fleet's budget for GPUs" },
+  functions: { key: "fleet-functions", whose: "the fleet's budget for your functions" },
+  programs: { key: "fleet-programs", whose: "the fleet's budget for programs" },
+};
 
 const machineKey = (machine: string): string => `machine/${machine}`;
 const fleetRates = ({ fleet, siteFleet }: Limit): Rate[] => [fleet ?? [], siteFleet ?? []].flat();
 
 /** The keys of all budgets that a run on this machine may use. */
-export const budgetKeysOf = (machine: string, limited: readonly FunctionSpec[]): string[] => [
+export const budgetKeysOf = (machine: string, specs: readonly FunctionSpec[]): string[] => [
   machineKey(machine),
-  ofRecoveries.key,
-  ofGpus.key,
-  ofFunctions.key,
-  ...limited.flatMap((spec) => limitsOf(spec, machine)).map(({ key }) => key),
+  ...Object.values(fleetBudgets).map(({ key }) => key),
+  ...withLimit(specs).flatMap((spec) => limitsOf(spec, machine)).map(({ key }) => key),
 ];
 
 /** The site's two budgets for an act: its machine's and the fleet's. A built-in function's limit states them. */
-export function budgetsOf(intent: ActIntent, isBySite: boolean): Budget[] {
+export function budgetsOf(intent: ActIntent, payer: Payer): Budget[] {
   const { machine, function: spec } = intent;
   const { budget, limit, on, own } = spec;
   const rates: Limit = (own ? budget : (limit ?? budget)) ?? {};
-  const mayUseLast = !isBySite && (recovers(intent) || !isUnattended(intent));
-  const ofMachine = { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [], isBySite };
-  const ofLightsout = isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries;
+  const { budget: name, maySpendLastRecovery } = senders[payer];
+  const ofMachine = { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [] };
+  const ofFleet = fleetBudgets[name === "recoveries" && isGpuRepair(builtinTypeOf(on)) ? "gpus" : name];
   return [
-    { ...ofMachine, ...(mayUseLast && { counted: withoutLatestOfSite }) },
-    { ...(isBySite ? ofFunctions : ofLightsout), rates: fleetRates(rates) },
+    { ...ofMachine, ...(maySpendLastRecovery ? { counted: withoutLatestOfSite } : { isBySite: true }) },
+    { ...ofFleet, rates: fleetRates(rates) },
   ];
 }
 

@@ -14,10 +14,11 @@ import {
   orderedBy,
   type Precedence,
   waitsFor,
+  isUnattended,
 } from "#events";
 import { isApplyingFirmware } from "../firmware/rules/journal.ts";
 import { decidedIn } from "../repair/rules/repair.ts";
-import { incidentOf, isCorrection, isEmitted, isPlanned, isUnattended, obeysQuietHours } from "./acts.ts";
+import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
@@ -262,7 +263,7 @@ function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
 }
 
-/** Whether a restart by a site's function waits for those of other machines. */
+/** Whether a restart by a site's function or a program waits for those of other machines. */
 function waitsForTurn({ entries }: Rival): boolean {
   const last = lastProgress(entries);
   return last?.is === "waiting" && last.guard === "turns";

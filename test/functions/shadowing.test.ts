@@ -110,7 +110,7 @@ test("the run of a site's event is not taken for a sleep, a repair or a recovery
 
 test("a site's function is not given a built-in one's budget, quiet hours or way of yielding", () => {
   const own = { ...listening("drift-repair", namesakeOf("gpu-repair-due")), limit: { fleet: "1/1h" } };
-  const budgets = (on) => budgetsOf({ machine: "a", function: { ...own, on }, event: {} }, false);
+  const budgets = (on) => budgetsOf({ machine: "a", function: { ...own, on }, event: {} }, "lightsout");
   expect(budgets(own.on)).toEqual(budgets(powerCycle));
   expect(budgets(gpuRepairDue)).not.toEqual(budgets(powerCycle));
   expect(wired(own, driftRepair, csrApprover).map(isClusterOnly)).toEqual([false, true, true]);

@@ -4,8 +4,9 @@ import { functionsIn } from "../../chain.ts";
 import { isRecovery } from "../../incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf, runOfSource } from "../../journal.ts";
 import { hasActed, lastStart, openObligations } from "../../journal-queries.ts";
-import { isUnordered, restartedBy, restartedOtherwise, restartsMachine, siteEmitter } from "../../restarts.ts";
+import { restartedBy, restartedOtherwise, restartsMachine, siteEmitter } from "../../restarts.ts";
 import { createRuns, maxClockSkewMs } from "../../runs.ts";
+import { deciderOf, isUnattended, senders } from "../../senders.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { elapsedSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
@@ -31,15 +32,19 @@ function isFulfilledByRestart(spec: FunctionSpec): boolean {
   return !isBuiltinThat(isRecovery, spec.on) && spec.on !== reviveRequested && !spec.acts.some((verb) => changesSystem.includes(verb));
 }
 
+/** Site code that recovers a machine is paced as Lightsout's, but need not check for itself whether the machine has restarted. */
+const mayBeSkipped = ({ event, runtime, spec }: RunContext): boolean =>
+  senders[deciderOf({ event, function: spec }, runtime.specs)].isSkippedAfterRestart || isUnattended({ event });
+
 /**
  * Ends a run as `needless` if no person has ordered it, it has changed nothing yet, and something else has restarted its machine since its
  * event. A built-in run that a site's function has requested also answers for that function's event.
  */
 export async function endIfRestarted(context: RunContext): Promise<void> {
-  const { event, journal, runtime, spec } = context;
+  const { journal, runtime, spec } = context;
   const { entries } = journal;
   const [own] = entries;
-  if (own?.is !== "started" || !isFulfilledByRestart(spec) || !isUnordered({ event, function: spec }, runtime.specs)) return;
+  if (own?.is !== "started" || !isFulfilledByRestart(spec) || !mayBeSkipped(context)) return;
   if (hasActed(entries) || openObligations(entries).some(({ run }) => run === undefined)) return;
   const isRequest = spec.own !== "added" && siteEmitter(context, runtime.specs) !== undefined;
   const parent = isRequest ? await retryStore(context, () => parentOf(runtime, own)) : undefined;

@@ -90,8 +90,8 @@ test("the verdict for each sender, request and earlier state", async () => {
     a function's emit on your external event, restart: ok turns | ok turns | refused | ok turns | refused
     a function's emit on your external event, powerOff: ok | refused | ok | ok | refused
     a function's emit on your external event, powerOn: ok | ok | refused | ok | refused
-    a program, restart: ok fleet machine | ok fleet machine | refused | refused | refused
-    a program, powerOff: ok fleet machine | ok fleet machine | ok | ok | refused
+    a program, restart: ok fleet-programs machine* turns | ok fleet-programs machine* turns | refused | refused | refused
+    a program, powerOff: ok fleet-programs machine* | ok fleet-programs machine* | ok | ok | refused
     a program, powerOn: ok | ok | ok | ok | refused"
   `);
 });

@@ -34,11 +34,27 @@ test("a request for every machine leaves those over the fleet's budget untouched
   expect((await site.ports.cluster.nodes()).filter((node) => node.unschedulable)).toHaveLength(4);
 });
 
-test("a program's requests count, and the problem names the program", async () => {
+test("a program's requests count, but leave a machine's last recovery, and the problem names the program", async () => {
   const site = await startWith([]);
   await site.repeat(3, () => site.asProgram("power-cycle", { machine }));
   expect(site.restarts()).toBe(2);
   expect(await site.problems()).toMatchObject([{ subject: "ci" }]);
+  expect([await site.ended(await lost(site)), site.restarts()]).toEqual(["ok", 3]);
+});
+
+test("a program's restarts take turns, and leave the fleet's budget to recoveries", async () => {
+  const site = await startWith([]);
+  const names = rack.slice(0, 4);
+  for (const name of names) await site.asProgram("power-cycle", { machine: name });
+  let mostDown = 0;
+  await site.until("all have restarted", async () => {
+    mostDown = Math.max(mostDown, names.filter((name) => !site.world.machine(name).up()).length);
+    return names.every((name) => site.restarts(name) === 1) && (await site.worker.runs.open()).length === 0;
+  });
+  expect(mostDown).toBe(1);
+  expect(await site.ended(await site.asProgram("power-cycle", { machine: "gpu-05" }))).toBe("refused");
+  expect((await site.problems())[0].why).toContain("the fleet's budget for programs is used up");
+  expect(await site.ended(await lost(site, "gpu-06"))).toBe("ok");
 });
 
 test("a program cannot restart a machine that a person has powered off", async () => {
