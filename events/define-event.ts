@@ -25,7 +25,7 @@ export interface EventDefinition<Type extends string = string, Data = unknown> {
   readonly upcasters: Readonly<Record<number, (old: unknown) => unknown>>;
   /** Set for events that make Lightsout act on a machine: the machine's desired power once the event is accepted. */
   readonly intends: Intent | undefined;
-  /** Set for a built-in command that leaves its machine on, but says nothing about how long it should stay on. */
+  /** @deprecated Has no effect: no command to be on outlasts its run. */
   readonly isOneTime?: true;
   /** Set by `defineSchedule`. */
   readonly schedule?: { readonly cron: string; readonly timezone: string | undefined; readonly catchUpMs: number };
@@ -91,10 +91,11 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     version?: number;
     upcasters?: Readonly<Record<number, (old: unknown) => unknown>>;
     intends?: Intent;
+    /** @deprecated Has no effect. */
     isOneTime?: true;
   },
 ): EventDefinition<Type, z.output<Schema>> {
-  const { schema, key, origin = "internal", version = 1, upcasters = {}, intends, isOneTime } = details;
+  const { schema, key, origin = "internal", version = 1, upcasters = {}, intends } = details;
   if (!/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/.test(type)) throw new TypeError(`event type "${type}" is not kebab-case`);
   for (let old = 1; old < version; old += 1) {
     if (!upcasters[old]) throw new TypeError(`event ${type} is at version ${version} but has no upcaster from ${old}`);
@@ -109,7 +110,6 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     key,
     upcasters,
     intends,
-    ...(isOneTime && { isOneTime }),
   };
   definedEvents.publish(definition);
   return definition;

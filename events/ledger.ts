@@ -4,7 +4,6 @@ import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
 import type { ActVerb } from "./runtime/permit.ts";
-import { builtinEvents } from "./shadowing.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 import type { Dated } from "./uptime.ts";
 
@@ -133,7 +132,7 @@ export interface DesiredPower {
   readonly since?: string;
   /** The event that set it. */
   readonly event?: string;
-  /** The type of that event. Releases up to 0.5.0 did not write this; their `why` is the type unless a reason was given. */
+  /** The type of that event. Only 0.6.0 reads it, after a rollback. */
   readonly type?: string;
   /** Why the order was carried out only in part. Removed by a new order, or by a run that brings the machine into the desired state. */
   readonly partly?: string;
@@ -143,11 +142,9 @@ export interface DesiredPower {
   readonly before?: DesiredPower;
 }
 
-const oneTimeCommands: readonly string[] = builtinEvents.filter(({ isOneTime }) => isOneTime).map(({ type }) => type);
-
-/** Whether a person's command keeps functions from setting the opposite power state. A one-time command does so only until its run ends. */
-export const isStandingOrder = ({ before, emitted, type, want, why = "" }: DesiredPower): boolean =>
-  want !== undefined && !emitted && (want === "off" || before !== undefined || !oneTimeCommands.includes(type ?? why));
+/** Whether a person's command keeps functions from setting the opposite power state. A command to be on does so only until its run ends. */
+export const isStandingOrder = ({ before, emitted, want }: DesiredPower): boolean =>
+  want !== undefined && !emitted && (want === "off" || before !== undefined);
 
 /** The code of the verdict that refuses a function because of a standing order. Its reason needs no introduction. */
 export const standingOrderCode = "standing-order";

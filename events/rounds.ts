@@ -12,7 +12,7 @@ import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";
 import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
-import { addOrderType, sweepOrders, untypedOrders } from "./runtime/run/orders.ts";
+import { sweepOrders } from "./runtime/run/orders.ts";
 import { builtinTypeOf, isBuiltinThat } from "./shadowing.ts";
 import type { Stop } from "./store.ts";
 
@@ -124,7 +124,6 @@ export function roundsController(runtime: RuntimeContext, runs: Runs): Controlle
   const reconcile = async ({ each, fail }: Round): Promise<void> => {
     await sweepOrders(runtime).catch(fail);
     await each(await seenOpen(runtime), atOnce, (machine) => nextRounds(runtime, runs, { machine, withoutEvent: true }));
-    await each(await untypedOrders(runtime), atOnce, (order) => addOrderType(runtime, order));
   };
   return {
     name: "incidents",

@@ -11,7 +11,6 @@ export const rebuildRequested = defineEvent("rebuild-requested", {
   }),
   key: (data) => data.machine,
   intends: "on",
-  isOneTime: true,
 });
 
 /** Install a machine as declared. The machine must be off or wait in maintenance mode, and must have no Node in the cluster. */
@@ -20,7 +19,6 @@ export const installRequested = defineEvent("install-requested", {
   schema: machineOrder,
   key: (data) => data.machine,
   intends: "on",
-  isOneTime: true,
 });
 
 /** Remove a machine from the cluster permanently. With `wipe`, its system disk is wiped too. */

@@ -17,7 +17,6 @@ export const powerCycle = defineEvent("power-cycle", {
   }),
   key: (data) => data.machine,
   intends: "on",
-  isOneTime: true,
 });
 
 /** Drain a machine, reboot it through Talos, and bring it back into service. */
@@ -65,7 +64,6 @@ export const drillRequested = defineEvent("drill-requested", {
   }),
   key: (data) => data.machine,
   intends: "on",
-  isOneTime: true,
 });
 
 /** Drill several machines, one after the other. Asks for approval once, and stops at the first failure. */

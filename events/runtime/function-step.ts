@@ -57,7 +57,7 @@ export interface FunctionStep extends Step {
   restart(name: string, machine: string, options?: RestartOptions): Promise<{ readonly run: string }>;
   /**
    * Drains a machine and powers it off, in the same way as `step.restart`. Returns when the machine is off, and throws otherwise. It stays
-   * off until a function or an operator powers it on. Refused if an operator's last command was to power it on.
+   * off until a function or an operator powers it on. To keep a machine on, hold it.
    * @example
    * await step.powerOff("power off", machine, { reason: "the room is too hot" });
    */

@@ -70,8 +70,7 @@ function passes(
 }
 
 function refuseOverride({ by, why }: LedgerEntry, machine: string, aim: string): Answer {
-  // The reason for a power-off still matters. The reason for a power-on is usually long gone.
-  const order = aim === "on" ? `${personText(by)} requested power off (${why})` : "an operator's last command left it on";
+  const order = aim === "on" ? `${personText(by)} requested power off (${why})` : `${personText(by)} was powering it on at the same time`;
   const instead = `To do it yourself: lightsout power ${shellWord(aim)} ${machine}`;
   return refuse(`${machine} was not powered ${aim}: ${order}, and a function cannot override that. ${instead}`, standingOrderCode);
 }
@@ -103,8 +102,8 @@ export function judgeLedger(
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${personText(by)} requested power off (${why})`);
   if (entry.asleep && want === "off" && aim === "on") return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
-  // A run whose event has set no desired power cannot have been overtaken by a later request. Only a person's order stops it.
-  if (want === "on" && aim === "off" && own === "added" && !on.intends && !entry.before && !isStandingOrder(entry))
+  // A run whose event has set no desired power cannot have been overtaken by a later request. Only an unfinished command stops it.
+  if (want === "on" && aim === "off" && own === "added" && !on.intends && !entry.before)
     return allow("no operator has requested that it stay on");
   if (want !== undefined && aim !== undefined && want !== aim) {
     if (isFromFunction && !entry.emitted && !entry.shed && (aim === "off" || on === powerOnRequested))

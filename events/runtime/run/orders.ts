@@ -1,10 +1,9 @@
-import { drillRequested } from "../../catalogue/power.ts";
 import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
 import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
 import { switchedIn } from "../../power-latest.ts";
 import { createRuns } from "../../runs.ts";
-import { builtinEvents, builtinTypeOf, definitionOf } from "../../shadowing.ts";
+import { builtinEvents, definitionOf } from "../../shadowing.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
 
@@ -77,26 +76,6 @@ export async function sweepOrders(runtime: Pick<RuntimeContext, "bus" | "clock" 
     if (before === undefined || event === undefined || runtime.clock.now() - Date.parse(since) < storedWithinMs) continue;
     await revertUnstored(runtime, machine, event);
   }
-}
-
-/** The orders to be on that earlier releases stored with a person's reason only, which does not tell a drill from a power-on. */
-export async function untypedOrders({ picture }: Pick<RuntimeContext, "picture">): Promise<LedgerEntry[]> {
-  const entries = [...(await picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
-  return entries.filter(
-    ({ before, emitted, event, type, want, why }) =>
-      want === "on" && event !== undefined && !type && !emitted && !before && !builtinEvents.some((one) => one.type === why),
-  );
-}
-
-/** Adds the event's type to such an order. Its run may have been removed since, but the record of a passed drill stays. */
-export async function addOrderType(
-  { ledger, settings, store }: Pick<RuntimeContext, "ledger" | "settings" | "store">,
-  { event, machine, since = "" }: LedgerEntry,
-): Promise<void> {
-  const run = (await createRuns(store).since(0, machine)).find((one) => one.event.id === event);
-  const drill = await settings.drill(machine);
-  const type = run ? builtinTypeOf(run.event) : drill && drill.at >= since ? drillRequested.type : "unknown";
-  await ledger.change(machine, (now) => (now.event === event && !now.type ? { ...now, type } : now));
 }
 
 /** Acts that boot the machine again, and acts that switch it off. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { parseConfig } from "#config/load.ts";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { switchOff } from "#functions/fragments/switch-off.ts";
-import { defineFunction, defineMachineEvent, type FunctionSpec, planEvent, powerOffRequested } from "#functions/mod.ts";
+import { defineFunction, defineMachineEvent, type FunctionSpec, planEvent, powerOffRequested, powerOnRequested } from "#functions/mod.ts";
 import powerOff from "#functions/power-off.ts";
 import { functionProblems } from "#functions/supervision/problems.ts";
 import { crashEverywhere, createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
@@ -39,7 +39,7 @@ async function drill(rig: Rig, more: object = {}): Promise<void> {
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
 }
-const overruled = `gpu-02 was not powered off: an operator's last command left it on, and a function cannot override that. To do it yourself: lightsout power off gpu-02`;
+const overruled = `gpu-02 was not powered on: alice requested power off (power-off-requested), and a function cannot override that. To do it yourself: lightsout power on gpu-02`;
 
 describe("the steps", () => {
   test("power a machine off and on again, for longer than the caller's timeout", async () => {
@@ -71,12 +71,13 @@ describe("the steps", () => {
 
   test("are planned with the runbook's steps, and with an operator's order", async () => {
     const rig = await start();
-    const plan = async () => (await planEvent(rig.runtime, { type: "too-hot", data: { machine }, origin: "external", source: "test" }))[0];
+    const plan = async (type = "too-hot") => (await planEvent(rig.runtime, { type, data: { machine }, origin: "external", source: "test" }))[0];
     const free = await plan();
     expect([free?.stops, free?.steps.map(({ step }) => step)]).toEqual([undefined, expect.arrayContaining(["off: cordon"])]);
     await rig.ended(await rig.say("power-on-requested", { machine }));
-    expect((await plan())?.stops).toContain(overruled);
-    expect(rig.box.did).toEqual(untouched);
+    expect([(await plan())?.stops, rig.box.did]).toEqual([undefined, untouched]);
+    await rig.ended(await rig.say("power-off-requested", { machine }));
+    expect((await plan("cool"))?.stops).toContain(overruled);
   });
 
   test.for([
@@ -140,7 +141,7 @@ describe("the steps", () => {
   });
 });
 
-describe("a one-time command leaves no standing order", () => {
+describe("a finished command to be on leaves no standing order", () => {
   test.for(["too-hot", "emitting", "acting"])("%s powers off a drilled machine", async (type) => {
     const rig = await start();
     await drill(rig, { reason: "new rack" });
@@ -156,17 +157,14 @@ describe("a one-time command leaves no standing order", () => {
   });
 
   test.for([
-    ["a drill", (rig) => drill(rig), {}, "ok"],
-    ["a drill with a reason", (rig) => drill(rig, { reason: "new rack" }), {}, "ok"],
-    ["a drill whose run is gone", (rig) => drill(rig, { reason: "new rack" }), { event: "gone" }, "ok"],
-    ["a power cycle with a reason", async (rig) => rig.ended(await rig.say("power-cycle", { machine, reason: "slow" })), {}, "ok"],
-    ["a power-on", async (rig) => rig.ended(await rig.say("power-on-requested", { machine, reason: "demo" })), {}, "refused"],
-  ] as const)("as 0.5.0 stored %s", async ([, command, more, status]) => {
+    ["0.5.0 stored a drill", { why: "drill-requested" }],
+    ["0.5.0 stored a command with a reason", { why: "new rack" }],
+    ["0.6.0 stored a power-on", { why: "demo", type: "power-on-requested" }],
+    ["0.6.0 stored a command whose run is gone", { why: "demo", type: "unknown" }],
+  ] as const)("as %s", async ([, stored]) => {
     const rig = await start();
-    await command(rig);
-    await rig.runtime.ledger.change(machine, ({ type: _, ...old }) => ({ ...old, ...more }));
-    await rig.clock.sleep(10 * 60_000);
-    expect(await rig.ended(await rig.send("too-hot"))).toBe(status);
+    await rig.runtime.ledger.change(machine, () => ({ machine, want: "on", by: "alice", event: "gone", ...stored }));
+    expect([await rig.ended(await rig.send("too-hot")), await powerOf(rig)]).toEqual(["ok", "off"]);
   });
 
   test("but a function does not end a drill in progress", async () => {
@@ -178,23 +176,38 @@ describe("a one-time command leaves no standing order", () => {
     expect([await rig.ended(run), await rig.ended(hot), await powerOf(rig)]).toEqual(["ok", "refused", "on"]);
   });
 
-  test.for(["too-hot", "acting"])("but %s cannot override power on", async (type) => {
+  test("nor a power-on in progress", async () => {
+    const rig = await start();
+    await rig.ended(await rig.say("power-off-requested", { machine }));
+    const run = await rig.say("power-on-requested", { machine });
+    const hot = await rig.send("too-hot");
+    expect([await rig.ended(run), await rig.ended(hot), await powerOf(rig)]).toEqual(["ok", "refused", "on"]);
+    expect(await lastOf(rig, hot)).toContain("gpu-02 was not powered off: alice was powering it on at the same time");
+  });
+
+  test.for(["too-hot", "emitting", "acting"])("%s powers a machine off after power on, unless it is held", async (type) => {
     const rig = await start();
     await rig.ended(await rig.say("power-on-requested", { machine }));
-    const run = await rig.send(type);
-    expect([await rig.ended(run), await lastOf(rig, run)]).toEqual(["refused", expect.stringContaining(`refused: ${overruled}`)]);
+    await rig.say("hold-requested", { scope: "machine", name: machine, reason: "demo" });
+    await rig.send(type);
+    await rig.settle();
+    expect(await powerOf(rig)).toBe("on");
+    await rig.say("hold-released", { scope: "machine", name: machine });
+    await rig.send(type);
+    await rig.settle();
+    expect(await powerOf(rig)).toBe("off");
   });
 });
 
 describe("a refused request is reported", () => {
-  test.for(["too-hot", "emitting"])("the first time, naming %s, until somebody carries it out", async (type) => {
-    const rig = await start();
-    await rig.ended(await rig.say("power-on-requested", { machine }));
+  test.for(["cool", "emitting-on"])("the first time, naming %s, until somebody carries it out", async (type) => {
+    const rig = await start([cool, own("emitting-on", ({ step }) => step.emit("on", powerOnRequested, { machine }))]);
+    await rig.ended(await rig.say("power-off-requested", { machine }));
     await rig.send(type);
     await rig.settle();
-    const what = `The function ${type} requested power-off for gpu-02, which was refused`;
+    const what = `The function ${type} requested power-on for gpu-02, which was refused`;
     expect(await rig.problems()).toMatchObject([{ kind: "function-refused", subject: type, machines: [machine], what, why: overruled }]);
-    await rig.ended(await rig.say("power-off-requested", { machine }));
+    await rig.ended(await rig.say("power-on-requested", { machine }));
     expect(await rig.problems()).toEqual([]);
   });
 

@@ -79,16 +79,16 @@ test("the verdict for each sender, request and earlier state", async () => {
     you, powerOn: ok | ok | ok | ok | refused
     a plan that you approved, restart: ok | ok | refused | refused | refused
     a function on your command, restart: ok | ok | refused | refused | refused
-    a function on your command, powerOff: ok | refused | ok | ok | refused
+    a function on your command, powerOff: ok | ok | ok | ok | refused
     a function on your command, powerOn: ok | ok | refused | ok | refused
     a function on an alert, restart: ok fleet-functions machine* turns | ok fleet-functions machine* turns | refused | refused | refused
-    a function on an alert, powerOff: ok fleet-functions machine* | refused | ok | ok | refused
+    a function on an alert, powerOff: ok fleet-functions machine* | ok fleet-functions machine* | ok | ok | refused
     a function on an alert, powerOn: ok | ok | refused | ok | refused
     a function's step on your external event, restart: ok fleet-functions machine* turns | ok fleet-functions machine* turns | refused | refused | refused
-    a function's step on your external event, powerOff: ok fleet-functions machine* | refused | ok | ok | refused
+    a function's step on your external event, powerOff: ok fleet-functions machine* | ok fleet-functions machine* | ok | ok | refused
     a function's step on your external event, powerOn: ok | ok | refused | ok | refused
     a function's emit on your external event, restart: ok turns | ok turns | refused | ok turns | refused
-    a function's emit on your external event, powerOff: ok | refused | ok | ok | refused
+    a function's emit on your external event, powerOff: ok | ok | ok | ok | refused
     a function's emit on your external event, powerOn: ok | ok | refused | ok | refused
     a program, restart: ok fleet-programs machine* turns | ok fleet-programs machine* turns | refused | refused | refused
     a program, powerOff: ok fleet-programs machine* | ok fleet-programs machine* | ok | ok | refused
