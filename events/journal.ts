@@ -166,6 +166,8 @@ export type Fact =
       readonly outage?: true;
       /** The type of the event that the run waits for. Like a paused wait, this is no working time. */
       readonly event?: string;
+      /** The run sleeps, which is no working time either. Unlike a paused run, it gives its machine up to a recovery. */
+      readonly untimed?: true;
     }
   | { readonly is: "obliged"; readonly obligation: Obligation }
   | { readonly is: "cleared"; readonly kind: Obligation["kind"] }

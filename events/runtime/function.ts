@@ -49,6 +49,8 @@ export interface FunctionSpec {
   readonly apiVersion?: 1 | 2 | undefined;
   /** Set for a site's own function. A replacement has the id and the event of a built-in one. */
   readonly own?: "added" | "replacement" | undefined;
+  /** Set for built-in functions, whose timeouts are sized to include their sleeps. */
+  readonly countsSleeps?: true;
   /** How its steps are shown. Default: under their names. */
   readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */

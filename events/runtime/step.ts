@@ -207,8 +207,8 @@ export interface Step {
     },
   ): Promise<Result | undefined>;
   /**
-   * A durable timer. With `since`, it starts when the outcome of the named action was recorded. With `paused`, it does
-   * not count against the function's timeout.
+   * A durable timer. It does not count against your function's timeout, unless you set `paused: false`. With `since`, it starts when the
+   * outcome of the named action was recorded.
    * @example
    * await step.sleep("let it cool down", "2m");
    */

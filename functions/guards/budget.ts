@@ -4,13 +4,14 @@ import {
   cutsPower,
   type Entry,
   type FunctionSpec,
+  functionsIn,
   lastAct,
   orderInstead,
   type Reservations,
   type Use,
 } from "#events";
 import { isPreflight } from "../rules/acts.ts";
-import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
+import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isDrainedPowerOff, isRestart } from "../rules/budget.ts";
 import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /** A built-in run counts once. A site's function may restart its machine again and again in one run, so each restart counts. */
@@ -36,6 +37,13 @@ const freeAgainOf = ({ counted, rates }: Budget, used: readonly Use[], now: numb
 /** A function with a limit waits for it. Any other request is refused, because it would be out of date hours later. */
 const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function.limit ? wait(reason) : held(intent, reason));
 
+/** Names the option that would replace this budget, if there is one. */
+function limitHint(intent: ActIntent, { part }: Budget, specs: readonly FunctionSpec[]): string {
+  const requester = functionsIn(intent.event).findLast((id) => specs.some((spec) => spec.id === id && spec.own === "added"));
+  if (part === undefined || requester === undefined || !isDrainedPowerOff(intent)) return "";
+  return `. To allow more power-offs, give the function ${requester} its own limit, such as limit: { perMachine: ["2/24h"], fleet: "20/24h" }`;
+}
+
 /**
  * Limits restarts that no operator requested: recoveries, repairs, and restarts by programs and your own functions. When a budget is used
  * up, a recovery or repair waits before its first action, and a request is refused. Both show the command that overrides the limit. A run
@@ -57,18 +65,16 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (used.every((uses) => uses.length === 0)) return undefined;
     const found = all.flatMap((budget, index) => {
       const free = freeAgainOf(budget, used[index]?.filter((use) => use.run !== useOf(intent)) ?? [], now());
-      return free ? [{ free, whose: budget.whose }] : [];
+      return free ? [{ free, budget }] : [];
     });
     const [last] = found.toSorted((a, b) => b.free.at - a.free.at);
     if (!last) return undefined;
-    const { free, whose } = last;
+    const { budget, free } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
     // A list judges machines that have not failed.
     const sooner = isPreflight(intent) ? "" : `. To do it now: ${orderInstead(builtinTypeOf(intent.function.on), intent.machine)}`;
-    return holdBack(
-      intent,
-      `${whose} is used up (${free.rate}, by runs ${by}); available again at ${new Date(free.at).toISOString()}${sooner}`,
-    );
+    const again = `available again at ${new Date(free.at).toISOString()}`;
+    return holdBack(intent, `${budget.whose} is used up (${free.rate}, by runs ${by}); ${again}${limitHint(intent, budget, specs)}${sooner}`);
   };
   const giveBack = async (machine: string, use: string): Promise<void> => {
     for (const key of budgetKeysOf(machine, specs)) await reservations.giveBack(key, use);

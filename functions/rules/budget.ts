@@ -8,6 +8,7 @@ import {
   isUnattended,
   type Payer,
   payerOf,
+  powerOffRequested,
   senders,
   parseRate,
   type Rate,
@@ -22,6 +23,8 @@ export interface Budget {
   readonly key: string;
   readonly whose: string;
   readonly rates: readonly Rate[];
+  /** Set for a budget of the site: the part of a function's `limit` that can replace it. */
+  readonly part?: "perMachine" | "fleet";
   /** The use leaves the machine's last recovery alone. */
   readonly isBySite?: boolean;
   /** The uses that count for this run. Default: all. */
@@ -49,8 +52,14 @@ export function budgetsUsedBy(intent: ActIntent, specs: readonly FunctionSpec[])
   const causes = event.lsapproved || (isStandard && recovers(intent)) ? [] : functionsIn(event);
   const limited = withLimit(specs).filter(({ id }) => id === spec.id || causes.includes(id));
   const ofSite = spec.limit || isUnattended(intent) ? budgetsOf(intent, payerOf(intent, specs)) : [];
-  return [...ofSite, ...limited.flatMap((cause) => limitsOf(cause, machine))];
+  const replacing = isDrainedPowerOff(intent) ? limited : [];
+  const isReplaced = ({ part }: Budget): boolean => replacing.some(({ limit }) => [(part && limit?.[part]) ?? []].flat().length > 0);
+  return [...ofSite.filter((budget) => !isReplaced(budget)), ...limited.flatMap((cause) => limitsOf(cause, machine))];
 }
+
+/** Whether the run drains its machine and shuts it down. A function may do that every night, so its limit replaces the site's budgets. */
+export const isDrainedPowerOff = ({ event, function: { on, own } }: ActIntent): boolean =>
+  on === powerOffRequested && own !== "added" && (event.data as { hard?: boolean }).hard !== true;
 
 const withLimit = (specs: readonly FunctionSpec[]): FunctionSpec[] => specs.filter(({ limit, own }) => limit && own);
 
@@ -84,8 +93,8 @@ export function budgetsOf(intent: ActIntent, payer: Payer): Budget[] {
   const ofMachine = { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [] };
   const ofFleet = fleetBudgets[name === "recoveries" && isGpuRepair(builtinTypeOf(on)) ? "gpus" : name];
   return [
-    { ...ofMachine, ...(maySpendLastRecovery ? { counted: withoutLatestOfSite } : { isBySite: true }) },
-    { ...ofFleet, rates: fleetRates(rates) },
+    { ...ofMachine, part: "perMachine", ...(maySpendLastRecovery ? { counted: withoutLatestOfSite } : { isBySite: true }) },
+    { ...ofFleet, part: "fleet", rates: fleetRates(rates) },
   ];
 }
 

@@ -118,6 +118,7 @@ export const entry = component<Titled<Entry>>()(
         paused: z.boolean().exactOptional(),
         outage: z.literal(true).exactOptional().describe("the run is waiting for the Kubernetes API"),
         event: z.string().exactOptional().describe("the type of the event that the run is waiting for"),
+        untimed: z.literal(true).exactOptional().describe("the run sleeps, which does not count against its timeout"),
       }),
       entryOf("obliged", { obligation }),
       entryOf("cleared", { kind: obligation.shape.kind }),

@@ -228,7 +228,8 @@ const pausing: readonly Entry["is"][] = ["fenced", "released", "judged"];
 /** Whether the run is in a wait that does not count as working time. A takeover or a repeated guard check does not end such a wait. */
 function isPaused(entries: readonly Entry[]): boolean {
   const last = entries.findLast((entry) => !pausing.includes(entry.is));
-  return last?.is === "asked" || last?.is === "parked" || (last?.is === "waiting" && (last.paused === true || last.event !== undefined));
+  if (last?.is === "waiting") return last.paused === true || last.untimed === true || last.event !== undefined;
+  return last?.is === "asked" || last?.is === "parked";
 }
 
 /** How long earlier workers have worked on the run. Only the time between two entries of the same worker counts, because clocks differ. */

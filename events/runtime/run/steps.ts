@@ -22,7 +22,7 @@ import { childSteps } from "./restart.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { supervise } from "./supervised.ts";
 import { explainPortError } from "./unlisted-ports.ts";
-import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
+import { bootDelay, countdown, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
@@ -119,7 +119,8 @@ export function createStep(memory: StepMemory): FunctionStep {
     sleep: (name, duration, { paused, since } = {}) =>
       memory.enter(name, async () => {
         if (memory.done(name)) return;
-        const left = await deadline(context, name, milliseconds(duration), since);
+        const untimed = paused === undefined && !context.spec.countsSleeps ? true : undefined;
+        const { left } = await countdown(context, name, milliseconds(duration), { since, untimed });
         if (paused) await context.journal.append({ is: "waiting", step: name, reason: name, paused });
         while (left() > 0) {
           await control.wait(left());

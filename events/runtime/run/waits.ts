@@ -30,12 +30,13 @@ export const outageMs = 24 * 3_600_000;
  *
  * @param about.since the act whose outcome starts the wait; default now
  * @param about.event the type of the event that ends the wait
+ * @param about.untimed the wait does not count against the run's timeout
  */
 export async function countdown(
   context: RunContext,
   step: string,
   withinMs: number,
-  { event, since }: { readonly since?: string | undefined; readonly event?: string } = {},
+  { event, since, untimed }: { readonly since?: string | undefined; readonly event?: string; readonly untimed?: true | undefined } = {},
 ): Promise<Countdown> {
   const { journal, runtime } = context;
   const { clock } = runtime;
@@ -57,10 +58,10 @@ export async function countdown(
   const left = () => (paused ? paused.left - Math.max(0, clock.mono() - paused.since - outageMs) : end - clock.mono());
   const begin = async () => {
     const until = clock.now() + left();
-    await journal.append({ is: "waiting", step, reason: step, until, ...(event && { event }) });
+    await journal.append({ is: "waiting", step, reason: step, until, ...(event && { event }), ...(untimed && { untimed }) });
     context.show({ status: "waiting", reason: step, step, nextWake: until });
   };
-  if (noted && noted.event === event) context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
+  if (noted && noted.event === event && noted.untimed === untimed) context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
   else await begin();
   return {
     left,

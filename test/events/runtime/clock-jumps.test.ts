@@ -11,8 +11,8 @@ const minute = 60_000;
 async function runWithJumps(jumpMs: number, timeout: string) {
   const spec = toyFunction(
     async ({ step }) => {
-      await step.sleep("first", "5m");
-      await step.sleep("second", "5m");
+      await step.sleep("first", "5m", { paused: false });
+      await step.sleep("second", "5m", { paused: false });
     },
     { timeout },
   );

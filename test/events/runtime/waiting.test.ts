@@ -193,7 +193,7 @@ test("a run that waits for its machine can be cancelled, and the holder keeps it
   expect(await worker.runtime.claims.holder("box")).toMatchObject({ run: rig.run(holding, id) });
 });
 
-const slow = toyFunction(({ step }) => step.sleep("rest", "10h"), { timeout: "30m", acts: [] });
+const slow = toyFunction(({ step }) => step.sleep("rest", "10h", { paused: false }), { timeout: "30m", acts: [] });
 
 test("a run that has used up its time fails at its next step, and says where", async () => {
   const rig = createRig();

@@ -199,6 +199,41 @@ describe("a finished command to be on leaves no standing order", () => {
   });
 });
 
+describe("a function's limit", () => {
+  const defaults = parseConfig("site: lab", { file: "test", folder: "/nowhere", env: {} });
+  const both = { perMachine: ["3/6h"], fleet: "6/24h" };
+
+  /** Runs a function that powers off each of the machines and on again, and returns how its runs ended. */
+  async function offAndOn(machines: readonly string[], limit, options = {}) {
+    const handler = async ({ event, step }) => {
+      await step.powerOff("off", event.data.machine, options);
+      await step.sleep("night", "2m");
+      await step.powerOn("on", event.data.machine);
+    };
+    const functions = withBudgets([...(await loadFunctions(undefined)), own("night", handler, { limit })], defaults);
+    const rig = await startRig({ machines: rack, functions });
+    const reasons = [];
+    for (const name of machines) {
+      const run = await rig.say("night", { machine: name }, { origin: "external" });
+      await rig.ended(run);
+      reasons.push((await rig.summary(run)).reason);
+    }
+    return { done: reasons.filter((reason) => reason === "ok").length, last: reasons.at(-1) };
+  }
+  const [often, many] = [Array(4).fill(machine), rack.slice(0, 7)];
+  const hint = "give the function night its own limit, such as limit: { perMachine";
+
+  test.for([
+    ["replaces a machine's budget", often, both, {}, 3, "the limit of night for gpu-02 is used up"],
+    ["replaces the fleet's budget", many, both, {}, 6, "the limit of night for the fleet is used up"],
+    ["is named in the refusal if there is none", often, undefined, {}, 2, hint],
+    ["leaves the budget for which it has no rate", many, { perMachine: both.perMachine }, {}, 4, hint],
+    ["does not replace the budget of a forced power-off", often, both, { hard: true }, 2, "gpu-02's budget is used up"],
+  ] as const)("%s", async ([, machines, limit, options, done, refusal]) => {
+    expect(await offAndOn(machines, limit, options)).toEqual({ done, last: expect.stringContaining(refusal) });
+  });
+});
+
 describe("a refused request is reported", () => {
   test.for(["cool", "emitting-on"])("the first time, naming %s, until somebody carries it out", async (type) => {
     const rig = await start([cool, own("emitting-on", ({ step }) => step.emit("on", powerOnRequested, { machine }))]);

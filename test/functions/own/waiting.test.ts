@@ -80,10 +80,18 @@ test("testRun sends events, and waits longer than the timeout", async () => {
   expect(await testRun(waiting(), { data, ports: {} })).toMatchObject({ status: "ok", reason: "nobody came" });
 });
 
+test("a sleep does not count against the timeout, but the work after it does", async () => {
+  const slow = defineFunction(base, async ({ step }) => {
+    await step.sleep("night", "10m");
+    await step.until("poll", async () => false, { every: "10s", within: "5m" });
+  });
+  expect((await testRun(slow, { data, ports: {} })).reason).toBe('timed out after 1m at "poll"');
+});
+
 test("work after the wait counts against the timeout again", async () => {
   const slow = defineFunction(base, async ({ step }) => {
     await step.waitFor("replaced", defineMachineEvent("disk-replaced"), { within: "5m" });
-    await step.sleep("rebuild", "5m");
+    await step.sleep("rebuild", "5m", { paused: false });
   });
   expect((await testRun(slow, { data, ports: {} })).reason).toBe('timed out after 1m at "rebuild"');
 });
