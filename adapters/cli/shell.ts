@@ -53,7 +53,7 @@ export interface CliHooks {
   /** Adds a token to a configuration file. */
   addToken?(file: string, entry: TokenEntry): Promise<AddedToken>;
   /** Writes a function and its test. */
-  newFunction?(asked: { readonly folder: string; readonly name: string }): Promise<NewFunction>;
+  newFunction?(asked: NewFunctionOptions): Promise<NewFunction>;
   /** Backs up and restores stores. */
   readonly store?: StoreHooks;
   /** Prints a line to the standard output, as `createPrinter` does. */
@@ -319,6 +319,14 @@ export interface DemoOptions {
   /** A folder with functions that the lab loads. */
   readonly functions?: string;
   readonly fault?: "rollback" | "boot" | "lemon" | "deaf";
+}
+
+/** What `functions new` is asked to write. */
+export interface NewFunctionOptions {
+  readonly folder: string;
+  readonly name: string;
+  /** Default `restart`. */
+  readonly template?: "restart" | "nightly";
 }
 
 /** The paths that `functions new` has written. */

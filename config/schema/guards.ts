@@ -34,7 +34,7 @@ export const guards = section({
     fleet: limit
       .optional()
       .describe(
-        "Recoveries allowed across the fleet before the next one needs an operator; default 4/24h, or 2 % of the machines if that is more. GPU repairs and your own functions each have a separate budget of the same size.",
+        "Recoveries allowed across the fleet before the next one needs an operator; default 4/24h, or 2 % of the machines if that is more. GPU repairs, your own functions and programs each have a separate budget of the same size.",
       ),
   })
     .prefault({})

@@ -29,7 +29,7 @@ export const policies = {
     maxUnavailable: maxUnavailable
       .optional()
       .describe(
-        "Maximum number of unavailable workers in a rollout, after the canaries: a number, or a percentage such as 10%; default 1. Also limits simultaneous restarts by your own functions.",
+        "Maximum number of unavailable workers in a rollout, after the canaries: a number, or a percentage such as 10%; default 1. Also limits simultaneous restarts by your own functions and programs.",
       ),
   })
     .prefault({})

@@ -74,7 +74,10 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     // A list judges machines that have not failed.
     const sooner = isPreflight(intent) ? "" : `. To do it now: ${orderInstead(builtinTypeOf(intent.function.on), intent.machine)}`;
     const again = `available again at ${new Date(free.at).toISOString()}`;
-    return holdBack(intent, `${budget.whose} is used up (${free.rate}, by runs ${by}); ${again}${limitHint(intent, budget, specs)}${sooner}`);
+    return holdBack(
+      intent,
+      `${budget.whose} is used up (${free.rate}, by runs ${by}); ${again}${limitHint(intent, budget, specs)}${sooner}`,
+    );
   };
   const giveBack = async (machine: string, use: string): Promise<void> => {
     for (const key of budgetKeysOf(machine, specs)) await reservations.giveBack(key, use);

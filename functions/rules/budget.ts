@@ -7,12 +7,12 @@ import {
   isGpuRepair,
   isUnattended,
   type Payer,
+  parseRate,
   payerOf,
   powerOffRequested,
-  senders,
-  parseRate,
   type Rate,
   reboots,
+  senders,
   switchesOff,
   type Use,
 } from "#events";
@@ -81,7 +81,9 @@ const fleetRates = ({ fleet, siteFleet }: Limit): Rate[] => [fleet ?? [], siteFl
 export const budgetKeysOf = (machine: string, specs: readonly FunctionSpec[]): string[] => [
   machineKey(machine),
   ...Object.values(fleetBudgets).map(({ key }) => key),
-  ...withLimit(specs).flatMap((spec) => limitsOf(spec, machine)).map(({ key }) => key),
+  ...withLimit(specs)
+    .flatMap((spec) => limitsOf(spec, machine))
+    .map(({ key }) => key),
 ];
 
 /** The site's two budgets for an act: its machine's and the fleet's. A built-in function's limit states them. */

@@ -8,13 +8,13 @@ import {
   isGpuRepair,
   isRepair,
   isSickRepair,
+  isUnattended,
   lastDisruption,
   lastStart,
   openObligations,
   orderedBy,
   type Precedence,
   waitsFor,
-  isUnattended,
 } from "#events";
 import { isApplyingFirmware } from "../firmware/rules/journal.ts";
 import { decidedIn } from "../repair/rules/repair.ts";

@@ -41,7 +41,8 @@ export const instanceHelp = {
   },
   "function-budget": {
     meaning: "A function or program requested more restarts than the budget allows. The extra restarts were refused.",
-    causes: "Its trigger keeps firing because a restart does not fix the fault.",
+    causes:
+      "Its trigger keeps firing because a restart does not fix the fault, or a function that powers machines off regularly has no `limit`.",
     steps: [
       step("See the refused request", "lightsout show <run>"),
       step("Pause the function until you have fixed the cause", "lightsout functions pause <function>"),

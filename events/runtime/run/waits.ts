@@ -61,7 +61,8 @@ export async function countdown(
     await journal.append({ is: "waiting", step, reason: step, until, ...(event && { event }), ...(untimed && { untimed }) });
     context.show({ status: "waiting", reason: step, step, nextWake: until });
   };
-  if (noted && noted.event === event && noted.untimed === untimed) context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
+  if (noted && noted.event === event && noted.untimed === untimed)
+    context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
   else await begin();
   return {
     left,

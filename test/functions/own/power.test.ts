@@ -71,7 +71,8 @@ describe("the steps", () => {
 
   test("are planned with the runbook's steps, and with an operator's order", async () => {
     const rig = await start();
-    const plan = async (type = "too-hot") => (await planEvent(rig.runtime, { type, data: { machine }, origin: "external", source: "test" }))[0];
+    const plan = async (type = "too-hot") =>
+      (await planEvent(rig.runtime, { type, data: { machine }, origin: "external", source: "test" }))[0];
     const free = await plan();
     expect([free?.stops, free?.steps.map(({ step }) => step)]).toEqual([undefined, expect.arrayContaining(["off: cordon"])]);
     await rig.ended(await rig.say("power-on-requested", { machine }));

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { createRecords } from "#events";
 import * as lo from "#functions/mod.ts";
+import { overrides } from "#test/docs/senders.ts";
 import { lost, type Rig, startRig } from "../rig.ts";
 
 const requests = { restart: lo.powerCycle, powerOff: lo.powerOffRequested, powerOn: lo.powerOnRequested };
@@ -94,4 +95,13 @@ test("the verdict for each sender, request and earlier state", async () => {
     a program, powerOff: ok fleet-programs machine* | ok fleet-programs machine* | ok | ok | refused
     a program, powerOn: ok | ok | ok | ok | refused"
   `);
+
+  const examples = { person: "you", lightsout: "Lightsout", function: "a function on an alert", program: "a program" };
+  for (const [state, row] of Object.entries(overrides)) {
+    for (const [column, sender] of Object.entries(examples)) {
+      const request = column === "lightsout" ? "restart" : state === "your power on" ? "powerOff" : "powerOn";
+      const cell = cases.find((one) => one.sender === sender && one.request === request && one.state === state);
+      expect((await verdictOn(rig, cell)).startsWith("ok"), `the manual on ${sender} and ${state}`).toBe(row[column]);
+    }
+  }
 });
