@@ -8,7 +8,7 @@ import { parseConfig } from "#config/load.ts";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { functionSchedules, schedulesController } from "#config/wire/schedules.ts";
 import { createMemoryStore, dayMs, hourMs, runController } from "#events";
-import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
+import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import { assemble } from "../assemble.ts";
 import { rack } from "../rig.ts";
 
@@ -21,12 +21,20 @@ async function loadTemplate() {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const { file } = await newFunction({ folder, name: "nightly", template: "nightly" });
   const source = readFileSync(file, "utf8");
-  writeFileSync(file, source.replace('["worker-01", "worker-02"]', JSON.stringify(six)).replace('"UTC"', '"Europe/Berlin"'));
+  writeFileSync(file, source.replace('["worker-01", "vm-01"]', JSON.stringify(six)).replace('"UTC"', '"Europe/Berlin"'));
   return withBudgets(await loadFunctions(folder), parseConfig("site: lab", { file: "test", folder, env: {} }));
 }
 
 /** The time at which Berlin's clocks show this hour, on a day counted from 15 March. They go forward in the night before day 14. */
 const berlin = (day: number, hour: number) => Date.parse("2026-03-15T00:00:00Z") + day * dayMs + (hour - (day < 14 ? 1 : 2)) * hourMs;
+
+test("a wrong name fails the run, after the other machines got their requests", async () => {
+  const time = createFakeTime({ turns: 0 });
+  const { ports } = createFakeWorld(time.clock(), { machines: except(first) });
+  const nightly = (await loadTemplate()).find(({ id }) => id === "nightly");
+  const { lines, reason, status } = await testRun(nightly, { data: {}, ports: { ...ports }, time });
+  expect([status, reason, lines]).toEqual(["failed", expect.stringContaining(first), expect.arrayContaining(['done "on gpu-06"'])]);
+});
 
 test("six machines are off on 30 nights and on each morning, across restarts, daylight saving time, a hold and a manual power on", async () => {
   const functions = await loadTemplate();
