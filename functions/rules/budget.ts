@@ -66,7 +66,7 @@ const withLimit = (specs: readonly FunctionSpec[]): FunctionSpec[] => specs.filt
 /** Leaves out what functions and programs have used since the last other use. So a machine's last recovery is never theirs to spend. */
 const withoutLatestOfSite = (used: readonly Use[]): readonly Use[] => used.slice(0, used.findLastIndex((use) => !use.isBySite) + 1);
 
-/** GPU repairs, functions and programs have their own budgets for the fleet, so that they cannot keep a lost machine from being recovered. */
+/** GPU repairs, functions and programs have their own fleet budgets, so that they cannot keep a lost machine from being recovered. */
 const fleetBudgets = {
   recoveries: { key: "fleet", whose: "the fleet's budget" },
   gpus: { key: "fleet-gpus", whose: "the fleet's budget for GPUs" },
