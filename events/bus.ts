@@ -61,12 +61,15 @@ export interface EventAbout {
   readonly key?: string;
 }
 
+/** The subject under which the store keeps the events of one type and key. */
+export const eventSubject = ({ lane, type }: Pick<EventDefinition, "lane" | "type">, key: string): string =>
+  `${lane}.${type}.${encodeToken(key)}`;
+
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
 export function createBus(store: EventStore, definitions: readonly EventDefinition[], secrets: SiteSecrets = createSecrets()): Bus {
   const known = new Map(byName(definitions));
   const list = [...known.values()];
   const { log, signer } = store;
-  const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
   const verified = (record: LogRecord): { event: CloudEvent<unknown> } | { unusable: string } => {
     const stored = (record.data ?? {}) as unknown as CloudEvent<unknown>;
@@ -135,14 +138,14 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         ...(sealed !== valid && { lsmasked: true }),
         data: sealed,
       };
-      const at = subject(definition as never, event.subject);
+      const at = eventSubject(definition, event.subject);
       const written = signedEvent(signer, { subject: at, data: event as unknown as Json });
       const appended = await log.append("events", at, written, { id: storedId(event, definition) });
       if (!appended.ok) throw new LightsoutError("LO_STORE", `event ${definition.type} was refused by the store`);
       return { position: appended.seq, received: 0, event };
     },
     async since<Data>(definition: EventDefinition<string, Data>, key: string, after: number) {
-      const records = await log.read("events", subject(definition as never, key), { after });
+      const records = await log.read("events", eventSubject(definition, key), { after });
       const found = records.map(read).filter((item): item is StoredEvent => !("unusable" in item) && isEventOf(definition, item.event));
       const items = found.map((item) => (item.event.lsmasked ? { ...item, event: unsealedEvent(secrets, item.event) } : item));
       return (definition.remote ? await upcastRemotely(definition.remote, items) : items) as StoredEvent<Data>[];

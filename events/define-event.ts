@@ -143,6 +143,10 @@ export interface CloudEvent<Data = Json> {
   readonly lschain?: string;
   /** How many runs in quick succession have led to this event. */
   readonly lsdepth?: number;
+  /** When the alert that this event reports started, by the sender's clock. It can only prevent a restart. */
+  readonly lssince?: string;
+  /** When the site's function that emitted this event last made a change of its own with `step.run`. */
+  readonly lschanged?: string;
   /** The data has placeholders instead of secrets. Functions get it with the secrets. */
   readonly lsmasked?: true;
   readonly data: Data;
@@ -180,6 +184,8 @@ export interface Incoming {
   readonly id?: string;
   readonly time?: string;
   readonly cause?: string;
+  /** When the alert that this event reports started, in milliseconds. */
+  readonly since?: number | undefined;
   /** The built-in event is meant, even if a site's own event has this type. */
   readonly lsowner?: "lightsout";
 }

@@ -135,7 +135,10 @@ export type Fact =
       /** The runs from which `from` had inherited marks. */
       readonly before?: readonly string[];
     }
-  /** `timedOut`: what `step.until` waited for did not happen. `masked`: the result has placeholders instead of secrets. */
+  /**
+   * `timedOut`: what `step.until` waited for did not happen. `masked`: the result has placeholders instead of secrets. `effect`: a site's
+   * function has made a `change` with `step.run` or sent an `event`, or the result is the `end` of a run that was called off.
+   */
   | {
       readonly is: "done";
       readonly step: string;
@@ -143,6 +146,7 @@ export type Fact =
       readonly position?: number;
       readonly timedOut?: true;
       readonly masked?: true;
+      readonly effect?: "change" | "event" | "end";
     }
   | {
       readonly is: "failed";
@@ -241,7 +245,7 @@ export type Fact =
       readonly reason?: string;
       readonly position?: number;
       readonly fault?: RunFault;
-      /** The function was not called, or it ignored the end of another run. */
+      /** The function was not called, it ignored the end of another run, or its restart was skipped. */
       readonly idle?: true;
     };
 

@@ -3,6 +3,7 @@ import { type Life, type LifeReading, nextLife } from "./life.ts";
 import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
+import type { Answered } from "./restarts.ts";
 import type { ActVerb } from "./runtime/permit.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 import type { Dated } from "./uptime.ts";
@@ -39,6 +40,8 @@ export interface LedgerEntry extends DesiredPower {
    * the run ended.
    */
   readonly anew?: { readonly run: string; readonly function: string; readonly position: number; readonly ended?: number };
+  /** The last restart by each of the site's functions, by function. */
+  readonly answered?: Readonly<Record<string, Answered>>;
   /** How the last run that switched it has left its power. */
   readonly switched?: Switched;
   /** The run that last left the machine switched off: the event position and the time when that was observed, and how the run ended. */

@@ -1,7 +1,7 @@
 // Who has decided on a run, and how that paces its restarts. Who may override a guard is another question, which `orderedBy` answers.
 import { functionsIn } from "./chain.ts";
 import { isRecovery } from "./incidents.ts";
-import { siteEmitter } from "./restarts.ts";
+import { isAdded, siteEmitter } from "./restarts.ts";
 import type { ActIntent, FunctionSpec } from "./runtime/function.ts";
 import { isBuiltinThat } from "./shadowing.ts";
 
@@ -35,7 +35,7 @@ export const isUnattended = ({ event }: Pick<Run, "event">): boolean => event.ls
 export function deciderOf(run: Run, specs: readonly FunctionSpec[]): Decider {
   const { lsactor, lsapproved, lsauto } = run.event;
   if (lsauto) return lsapproved ? "person" : payerOf(run, specs);
-  const handler = run.function.own === "added" ? run.function : siteEmitter(run, specs);
+  const handler = isAdded(run.function) ? run.function : siteEmitter(run, specs);
   return lsactor === undefined || handler?.on.origin === "external" ? payerOf(run, specs) : "person";
 }
 
@@ -44,7 +44,7 @@ export function payerOf(run: Run, specs: readonly FunctionSpec[]): Payer {
   if (isConfirmedLoss(run)) return "lightsout";
   const chain = functionsIn(run.event).map((id) => specs.find((spec) => spec.id === id));
   // A function that was removed since is the site's too.
-  if ([run.function, ...chain].some((spec) => spec === undefined || spec.own === "added")) return "function";
+  if ([run.function, ...chain].some((spec) => spec === undefined || isAdded(spec))) return "function";
   const isByReplacement = run.event.lsactor === undefined && chain.some((spec) => spec?.own === "replacement");
   return isUnattended(run) && !isByReplacement ? "program" : "lightsout";
 }

@@ -45,7 +45,7 @@ export {
 
 export {
   acceptanceWithdrawn, 
-  approvalDecided, approvalRequested, attestationEnded, auditNoted, 
+  alertEnded, approvalDecided, approvalRequested, attestationEnded, auditNoted, 
   baselineAccepted,batteryBackRequested, batteryOffRequested, bmcAlerted, bmcRestartRequested, bootRefused,
   bootstrapRequested, 
   checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested, controlPlaneLost, 

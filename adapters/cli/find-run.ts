@@ -7,9 +7,11 @@ import { readInventory } from "./scope.ts";
 import type { Shell } from "./shell.ts";
 
 type NamedRun = Pick<RunSummary, "run" | "function">;
+type Some = readonly [RunSummary, ...RunSummary[]];
 
 /** Tables show this many characters of an id. So many do not equal a machine's name by chance. */
 const shortIdLength = 12;
+const maxListed = 20;
 const lookupExits: Readonly<Record<string, "failed" | "usage">> = { LO_UNKNOWN_RUN: "failed", LO_RUN_AMBIGUOUS: "usage" };
 
 /** Finds the one run whose id is, or begins with, `given`. */
@@ -20,14 +22,21 @@ export async function findRun(shell: Shell, given: string): Promise<RunSummary> 
 }
 
 /**
- * Like `findRun`, but a machine's name means its only unfinished run. With `orLatest`, a machine without any gives the run
+ * Like `findRun`, but a machine's name means its only unfinished run, not counting that run's child runs. With `orLatest`, a machine without any gives the run
  * that asks about it together with other machines, or else its latest run.
  */
 export async function findRunOrMachine(shell: Shell, given: string, { orLatest = false } = {}): Promise<RunSummary> {
+  const [run, ...others] = await findRuns(shell, given, { orLatest });
+  if (others.length > 0) throw ambiguous(`${given} has several unfinished runs`, [run, ...others]);
+  return run;
+}
+
+/** Like `findRunOrMachine`, but gives all runs, the newest first, if repeated events have started one function several times. */
+export async function findRuns(shell: Shell, given: string, { orLatest = false } = {}): Promise<Some> {
   const byId = await lookUp(shell, given);
   const isFound = !(byId instanceof Failure);
-  if (await meansMachine(shell, given, isFound ? byId : undefined)) return findRunOf(shell, given, orLatest);
-  if (isFound) return byId;
+  if (await meansMachine(shell, given, isFound ? byId : undefined)) return findRunsOf(shell, given, orLatest);
+  if (isFound) return [byId];
   if (byId.code !== "LO_UNKNOWN_RUN") throw byId;
   throw new Failure("failed", `${byId.message}, and no machine has that name`, { code: byId.code, hint: "`lightsout runs` lists them" });
 }
@@ -82,15 +91,24 @@ async function meansMachine(shell: Shell, given: string, byId: NamedRun | undefi
   });
 }
 
-async function findRunOf(shell: Shell, machine: string, orLatest: boolean): Promise<RunSummary> {
+/** The id of the run that has started this one, if a run has. */
+const parentOf = ({ event }: RunSummary): string | undefined => /\/run\/([^/]+)$/.exec(event.source)?.[1];
+
+async function findRunsOf(shell: Shell, machine: string, orLatest: boolean): Promise<Some> {
   // The server lists unfinished runs first.
-  const { runs } = await shell.client.get<{ runs: RunSummary[] }>(`/v1/runs?machine=${segment(machine)}&limit=20`);
+  const { runs } = await shell.client.get<{ runs: RunSummary[] }>(`/v1/runs?machine=${segment(machine)}&limit=${maxListed}`);
   const unfinished = runs.filter(({ status }) => status !== "finished");
-  if (unfinished.length > 1) throw ambiguous(`${machine} has several unfinished runs`, unfinished);
+  const [first, ...others] = unfinished.filter((one) => !unfinished.some(({ run }) => run === parentOf(one)));
+  if (first && others.length > 0) {
+    const parents = unfinished.map(parentOf);
+    const isOneFunction = [first, ...others].every((one) => one.function === first.function && parents.includes(one.run));
+    if (isOneFunction && unfinished.length < maxListed) return [first, ...others];
+    throw ambiguous(`${machine} has several unfinished runs`, [first, ...others]);
+  }
   const asking = orLatest && unfinished.length === 0 && (await readQuestions(shell)).find(({ machines }) => machines?.includes(machine));
-  if (asking) return findRun(shell, asking.run);
-  const found = unfinished[0] ?? (orLatest ? runs[0] : undefined);
-  if (found) return found;
+  if (asking) return [await findRun(shell, asking.run)];
+  const found = first ?? (orLatest ? runs[0] : undefined);
+  if (found) return [found];
   throw new Failure("failed", `${machine} has no ${orLatest ? "runs" : "unfinished run"}`, {
     code: "LO_UNKNOWN_RUN",
     hint: "`lightsout runs` lists all runs, including rollouts over several machines",

@@ -1,4 +1,5 @@
 import {
+  alertEnded,
   builtinTypeOf,
   canonical,
   createPause,
@@ -32,27 +33,39 @@ const fingerprintOf = (labels: Labels) => stableId(canonical(labels));
  */
 export function createAlertReceiver(
   config: { readonly alerts: Readonly<Record<string, Rule>>; readonly match: Match },
-  { machines, runtime, send }: { machines: MachineLabels; runtime: Pick<RuntimeContext, "bus" | "clock" | "store">; send: SendHint },
+  {
+    machines,
+    runtime,
+    send,
+  }: { machines: MachineLabels; runtime: Pick<RuntimeContext, "bus" | "clock" | "specs" | "store">; send: SendHint },
 ): (group: AlertGroup) => Promise<readonly Handled[]> {
   const rules = Object.entries(config.alerts).map(([name, rule]) => {
     const event = runtime.bus.known.get(rule.event);
     if (!event) throw new TypeError(`the rule ${name} was not checked: ${rule.event} is not an event`);
-    return { event, type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
+    const startsOwn = runtime.specs.some(({ on, own }) => on === event && own === "added");
+    return { event, startsOwn, type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
   });
 
   /** @param lost the machines that other alerts of the group have reported as lost */
   const handle = async ({ labels, startsAt, status }: Alert, lost: Set<unknown>): Promise<Handled> => {
-    if (status === "resolved") return ignored("it is resolved");
-    if (!isMatch(config.match, labels)) return ignored("it does not match alertmanager.match");
-    const rule = rules.find(({ match }) => isMatch(match, labels));
+    const isOurs = isMatch(config.match, labels);
+    const rule = isOurs ? rules.find(({ match }) => isMatch(match, labels)) : undefined;
+    const since = Date.parse(startsAt);
+    const [source, id] = ["alerts", stableId(fingerprintOf(labels), since)];
+    if (status === "resolved") {
+      // A function's restart reads this until the power is cut.
+      if (rule?.startsOwn) await runtime.bus.publish(alertEnded, { event: id }, { id, source });
+      return ignored("it is resolved");
+    }
+    if (!isOurs) return ignored("it does not match alertmanager.match");
     if (!rule) return ignored("no rule matches it");
     const data = await rule.dataOf(labels);
     if (builtinTypeOf(rule.event) === nodeLost.type) {
       if (lost.has(data.machine)) return ignored("another alert in the group reports the same failure");
       lost.add(data.machine);
     }
-    const since = Date.parse(startsAt);
-    return send({ type: rule.type, data, since, source: "alerts", id: stableId(fingerprintOf(labels), since) });
+    // Without a readable start, the alert dates from its arrival.
+    return send({ type: rule.type, data, since: Number.isNaN(since) ? runtime.clock.now() : since, source, id });
   };
 
   return async ({ alerts, truncatedAlerts = 0 }) => {

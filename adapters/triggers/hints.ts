@@ -54,11 +54,11 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
   };
 
   return async (hint) => {
-    const { data, id, source, type } = hint;
+    const { data, id, since, source, type } = hint;
     refuseReserved(type, data);
     const explained = await explain(hint);
     if (explained) return explained;
-    const { repeated, runs } = await worker.accept({ type, data, source, id, ingress, origin: "external" });
+    const { repeated, runs } = await worker.accept({ type, data, source, id, ingress, since, origin: "external" });
     return { result: repeated ? "repeated" : "accepted", runs };
   };
 }

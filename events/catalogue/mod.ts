@@ -72,7 +72,7 @@ export {
   reviveRequested,
 } from "./power.ts";
 export { repairDue, repairRequested } from "./repair.ts";
-export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
+export { alertEnded, machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
 export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {
   checkRequested,

@@ -30,6 +30,12 @@ export const runReleased = defineEvent("run-released", {
   key: (data) => data.run,
 });
 
+/** An alert that starts one of your functions was resolved. `event` is the id of the event that reported the alert. */
+export const alertEnded = defineEvent("alert-ended", {
+  schema: z.object({ event: z.string() }),
+  key: (data) => data.event,
+});
+
 /** A machine was quarantined: Lightsout does not act on it until an operator releases it. */
 export const machineQuarantined = defineEvent("machine-quarantined", {
   schema: z.object({ machine: z.string(), reason: z.string(), run: z.string(), undo: z.array(z.string()) }),

@@ -22,8 +22,10 @@ export type End =
       readonly urgent?: true;
       /** The function threw an error that only a bug causes, such as a `TypeError`. */
       readonly isBug?: true;
-      /** The function was not called, because it skips events while it has an open run. */
+      /** The run's event was skipped: another run handles the same reason, or the reason has gone. */
       readonly isSkipped?: true;
+      /** The runtime has found the run's restart needless, and so must remove the run's cordon. */
+      readonly isCalledOff?: true;
     }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }

@@ -51,6 +51,8 @@ export interface FunctionSpec {
   readonly own?: "added" | "replacement" | undefined;
   /** Set for built-in functions, whose timeouts are sized to include their sleeps. */
   readonly countsSleeps?: true;
+  /** Set by `testRun` for a site's function, so that its restarts follow the same rules as on a site. */
+  readonly isTested?: true;
   /** How its steps are shown. Default: under their names. */
   readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */

@@ -7,6 +7,8 @@ export const runtimeTitles: TitleTable = {
     settle: "Wait for an earlier request to take effect",
     "wait until the function is resumed": "Wait until the function is resumed",
     "ask: {name}": "Approval required by the $1 guard",
+    "repeat the restart": "Approve another restart",
+    "call it off": "Uncordon the Node, because the run was called off",
     "the rest of its work": "Finish the interrupted run",
     agree: "Approve the plan",
     "agree to it": "Approve the plan",

@@ -4,7 +4,7 @@ import type { RunSummary } from "#events";
 import { waitsFor } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
-import { findRun, findRunOrMachine } from "../find-run.ts";
+import { findRun, findRunOrMachine, findRuns } from "../find-run.ts";
 import { journalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
 import { table } from "../layout.ts";
 import { findRollout, rolloutLines } from "../rollout.ts";
@@ -114,16 +114,18 @@ export function cancelCommand(program: Command, shell: Shell): void {
   program
     .command("cancel")
     .description("cancel a run at its next step; an action in progress finishes first; takes a run or a machine")
-    .argument("<run>", "its id or the start of it; or a machine that has one unfinished run")
+    .argument("<run>", "its id or the start of it; or a machine that has one unfinished run, or one function with its child runs")
     .option("--reason <text>", "the reason, recorded with your name")
     .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
     .action(
       shell.action(async (given: string, body: { reason?: string; confirm?: string }) => {
-        const { run } = await findRunOrMachine(shell, given);
-        const accepted = await shell.client.post<Accepted & { off?: string }>(`/v1/runs/${segment(run)}/cancel`, body);
+        const [{ run }, ...others] = await findRuns(shell, given);
+        const cancel = (id: string) => shell.client.post<Accepted & { off?: string }>(`/v1/runs/${segment(id)}/cancel`, body);
+        const accepted = await cancel(run);
+        for (const other of others) await cancel(other.run);
         const { off } = accepted;
         shell.show(accepted, () => [
-          `Run ${run} will stop at its next step; see it with: lightsout show ${run}`,
+          ...[{ run }, ...others].map((one) => `Run ${one.run} will stop at its next step; see it with: lightsout show ${one.run}`),
           ...(off === undefined
             ? []
             : [paint("yellow", `The run powered ${off} off, and it stays off. To power it on: lightsout power on ${off}`)]),

@@ -59,6 +59,8 @@ const storedEvent = component<CloudEvent>()(
       lsapproved: z.literal(true).exactOptional().describe("with lsauto: the event carries out a plan that an operator approved"),
       lschain: z.string().exactOptional().describe("the functions whose runs led to this event"),
       lsdepth: z.int().exactOptional().describe("how many runs in quick succession led to this event"),
+      lssince: z.string().exactOptional().describe("when the alert that this event reports started"),
+      lschanged: z.string().exactOptional().describe("when the function that sent this event last made a change of its own"),
       lsmasked: z.literal(true).exactOptional().describe("the data has placeholders instead of secrets"),
     })
     .describe("a CloudEvent as it is stored"),
@@ -106,6 +108,7 @@ export const entry = component<Titled<Entry>>()(
         result: json.exactOptional(),
         position: position.exactOptional(),
         timedOut: z.literal(true).exactOptional(),
+        effect: z.enum(["change", "event", "end"]).exactOptional().describe("the step made a change, sent an event, or called the run off"),
         masked: z.literal(true).exactOptional().describe("the result has placeholders instead of secrets"),
       }),
       entryOf("failed", { step, attempt, error: z.string(), refused: z.string().exactOptional() }),

@@ -90,6 +90,19 @@ export const ledgerEntry = component<LedgerEntry>()(
         .strictObject({ run: z.string(), obligations: z.array(obligation), before: z.array(z.string()).exactOptional() })
         .exactOptional()
         .describe("pending cleanup for the next run on the machine"),
+      answered: z
+        .record(
+          z.string(),
+          z.strictObject({
+            run: z.string(),
+            at: z.number(),
+            position: z.int(),
+            last: z.strictObject({ at: z.number(), position: z.int() }).exactOptional().describe("the latest event since the restart"),
+            asked: z.strictObject({ run: z.string(), function: z.string() }).exactOptional().describe("the run that asked to repeat it"),
+          }),
+        )
+        .exactOptional()
+        .describe("the last restart by each of the site's functions"),
       anew: z
         .strictObject({ run: z.string(), function: z.string(), position: z.number(), ended: z.number().exactOptional() })
         .exactOptional()

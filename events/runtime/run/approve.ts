@@ -14,6 +14,7 @@ import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
 import { consequenceOf } from "../provenance.ts";
+import { endIfNeedless } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { probeOnce, retryStore } from "./waits.ts";
 
@@ -186,6 +187,7 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   for (;;) {
     const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (mine) return decisionIn(mine.event, asked);
+    await endIfNeedless(context);
     const looked = needless && (await probeOnce(context, needless, needlessMs, { isPartOfWait: true }));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };

@@ -10,7 +10,8 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Approval, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
-import { endIfRestarted } from "./restarted.ts";
+import { askToRepeat, repeatOf } from "./repeats.ts";
+import { endIfNeedless } from "./restarted.ts";
 import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
@@ -99,16 +100,20 @@ export async function judge(
 ): Promise<readonly Verdict[] | undefined> {
   const { journal, runtime, control, spec } = context;
   control.boundary();
-  await endIfRestarted(context);
+  await endIfNeedless(context);
+  const repeat = await repeatOf(context);
+  // Nothing is reserved for a restart that still needs a person's approval.
+  const guards = repeat ? previews(runtime.guards) : runtime.guards;
   const intent = intentOf(context, step, act, observed);
   const verdicts = await unlessEnded(context, async (leftBehind) => {
     const never = await laterRefusals(runtime.guards, intent);
-    return never.length > 0 ? never : askGuards(runtime.guards, intent, leftBehind);
+    return never.length > 0 ? never : askGuards(guards, intent, leftBehind);
   });
   // A run that takes the machine over changes the ledger first, which can make the guards object. If this run was ended for that reason
   // meanwhile, the end takes priority over the verdicts.
   control.boundary();
   const held = worst(verdicts);
+  if (repeat && (held?.says ?? "ask") === "ask") return askToRepeat(context, repeat, verdicts);
   if (!held) return verdicts;
   const reason = `${held.guard}: ${held.reason}`;
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });

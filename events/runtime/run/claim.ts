@@ -5,8 +5,12 @@ import { type CloudEvent, stableId } from "../../define-event.ts";
 import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../journal.ts";
 import { definitionOf, isEventOf } from "../../shadowing.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { Contender } from "../function.ts";
+import { alertResolved } from "./called-off.ts";
 import { recordLeftovers } from "./finish.ts";
+import { isResolved } from "./reason.ts";
+import { endIfAsking } from "./repeats.ts";
 import { pauseOf, retryStore, withinTime } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
@@ -35,6 +39,8 @@ export async function claimMachine(context: RunContext): Promise<void> {
       await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
     }
+    if (await retryStore(context, () => isResolved(context))) throw new RunEnd(alertResolved);
+    await endIfAsking(context, holder, entries);
     if (givesWay(runtime, contenderOf(context), holder, entries)) await supersede(context, holder, claim, urgent);
     else if (isOverruled(context, holder, entries)) await supersede(context, claim, holder);
     const reason = `${machine} is busy with ${holder.function} (run ${holder.run})`;

@@ -2,9 +2,11 @@ import { type EventAbout, validEvent } from "../../bus.ts";
 import { orderedBy } from "../../chain.ts";
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { sourceOfRun } from "../../journal.ts";
+import { isAdded } from "../../restarts.ts";
 import type { RunContext } from "../context.ts";
 import { emittedBy } from "../provenance.ts";
 import { takeEffect } from "../take-effect.ts";
+import { changedAt } from "./reason.ts";
 import { retryStore } from "./waits.ts";
 
 /** No retry stores an event that is invalid, or too large for the store. */
@@ -28,7 +30,12 @@ export async function emitEvent(
   const { key, data: valid } = await validEvent(event, data);
   const [id, source] = [stableId(name.run, step), sourceOfRun(runtime.site, name.run)];
   const { actor, provenance: inherited } = emittedBy(context);
-  const provenance = { ...inherited, ...(isAuto && { lsauto: true as const }) };
+  const changed = isAdded(context.spec) ? changedAt(context) : undefined;
+  const provenance = {
+    ...inherited,
+    ...(isAuto && { lsauto: true as const }),
+    ...(changed !== undefined && { lschanged: new Date(changed).toISOString() }),
+  };
   // The order's run may have ended since the crash, and then nothing would settle a desired power that is set again.
   const sent = event.intends ? await retryStore(context, () => runtime.bus.since(event, key, position)) : [];
   if (sent.some((item) => item.event.id === id)) return { id, source };

@@ -10,6 +10,8 @@ import { encodeToken } from "../../store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import type { End } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
+import { alertResolved } from "./called-off.ts";
+import { isResolved } from "./reason.ts";
 
 /** Returns how an event in the store ends this run, if there is such an event. The run's worker may not have received it yet. */
 export async function requestedEnd(context: RunContext): Promise<End | undefined> {
@@ -21,7 +23,8 @@ export async function requestedEnd(context: RunContext): Promise<End | undefined
     ...(spec.cancelOn ? [bus.since(spec.cancelOn, name.key, position)] : []),
   ]);
   const [first] = events.flat().sort((a, b) => a.position - b.position);
-  return first ? endOf(first, spec, name) : await parentCancelled(context);
+  if (first) return endOf(first, spec, name);
+  return (await isResolved(context)) ? alertResolved : await parentCancelled(context);
 }
 
 /**

@@ -18,6 +18,7 @@ import type { HandlerContext, Step } from "../function.ts";
 import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
 import { untilUnblocked } from "./blocked.ts";
+import { backInService, recordedEnd } from "./called-off.ts";
 import { claimMachine } from "./claim.ts";
 import { countedCrashes, isWaitingInStep, maxCrashes, noteExecuting } from "./crashes.ts";
 import { withDiagnosis } from "./diagnosis.ts";
@@ -39,7 +40,8 @@ export type RunLeft = "finished" | "parked" | "let-go" | "taken";
 export async function executeRun(context: RunContext): Promise<RunLeft> {
   const { runtime, journal, control, name } = context;
   try {
-    const end = await withDiagnosis(context, await work(context));
+    const reached = await withDiagnosis(context, await work(context));
+    const end = reached.kind === "finish" ? await backInService(context, reached) : reached;
     if (end.kind === "parked") {
       await announceParked(context);
       return "parked";
@@ -76,6 +78,8 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
 async function work(context: RunContext): Promise<End> {
   const { journal, control } = context;
   if (isFinished(journal.entries)) return { kind: "finish", status: "ok", reason: "" };
+  const calledOff = recordedEnd(journal.entries);
+  if (calledOff) return calledOff;
   try {
     const isInterrupted = await interruptIfNeeded(context);
     if (isParked(journal.entries) && !control.ended) return { kind: "parked" };

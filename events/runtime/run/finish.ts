@@ -16,6 +16,7 @@ import { cancelChildren } from "./endings.ts";
 import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
 import { unregisterRun } from "./overlap.ts";
+import { noteAnswered } from "./repeats.ts";
 
 /**
  * Does everything that follows a `finished` entry. Idempotent: any worker that finds a finished run may do all of it again. The order
@@ -74,6 +75,7 @@ export async function recordLeftovers(
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   await notePower(runtime, name, machine, entries);
+  await noteAnswered(runtime, name, machine, entries);
   const { code, status } = finished;
   if (status === "ok" && lastStart(entries)) await endQuarantine("notBooted", runtime, name, machine);
   if (status === "ok" && entries[0]?.is === "started" && checksWhole(entries[0].event))

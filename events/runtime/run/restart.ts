@@ -3,11 +3,12 @@ import { runCancelRequested } from "../../catalogue/operator.ts";
 import { stableId } from "../../define-event.ts";
 import { type Duration, milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError, TerminalError } from "../../errors.ts";
-import { type Entry, journalSubject, type RunStatus, readJournal, runIdOf, sourceOfRun } from "../../journal.ts";
+import { type Entry, journalSubject, type RunStatus, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../journal.ts";
 import { hasActed, inheritedRuns, openObligations } from "../../journal-queries.ts";
 import { isObject } from "../../json.ts";
 import { elapsedSince } from "../../uptime.ts";
 import { machineOf, type RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import { claimMachine } from "./claim.ts";
 import { emitEvent } from "./emit.ts";
 import { type MachineRequest, machineSteps } from "./machine-requests.ts";
@@ -17,6 +18,7 @@ import { pauseOf, retryStore } from "./waits.ts";
 /** Releases up to 0.5.0 did not record `machine`. */
 type Child = { readonly run: string; readonly function: string; readonly machine?: string };
 type ChildEnd = { readonly status: RunStatus; readonly reason: string };
+type Finished = Extract<Entry, { is: "finished" }>;
 
 /** The end of any run wakes the wait, so this is only a fallback. */
 const recheckMs = 15_000;
@@ -78,7 +80,8 @@ async function waitForChild(
   const hint = `For details: lightsout show ${run}`;
   await memory.enter(name, async () => {
     if (memory.done(name)) return;
-    const end = await withoutClaim(context, () => untilEnded(context, name, requested, request));
+    const finished = await withoutClaim(context, () => untilEnded(context, name, requested, request));
+    const end: ChildEnd = { status: finished.status, reason: finished.reason ?? finished.status };
     // Like any refused step, it has no result. The refusal is journaled if the handler catches it.
     if (end.status === "refused") throw new RefusedError(end.reason, { hint });
     await memory.record(name, end);
@@ -117,7 +120,7 @@ async function untilEnded(
   step: string,
   requested: Entry & { result: Child },
   request: MachineRequest,
-): Promise<ChildEnd> {
+): Promise<Finished> {
   const { control, journal, runtime } = context;
   const { clock, store } = runtime;
   const child = requested.result;
@@ -127,7 +130,10 @@ async function untilEnded(
   let isOverdue = false;
   for (;;) {
     const last = (await retryStore(context, () => store.log.last("journal", subject)))?.data as Entry | undefined;
-    if (last?.is === "finished") return { status: last.status, reason: last.reason ?? last.status };
+    if (last?.is === "finished") {
+      await endWithChild(context, child, last, request);
+      return last;
+    }
     if (!isOverdue && elapsedSince(requested, clock) >= milliseconds(request.within)) {
       isOverdue = true;
       await retryStore(context, () => cancelUnlessBegun(context, child, request.within));
@@ -139,12 +145,29 @@ async function untilEnded(
   }
 }
 
+/**
+ * Whoever cancels a child run stops its function too, which would otherwise go on to its next request. A function also ends if its restart
+ * was skipped and it has done nothing else, because its next steps would report a restart that never happened.
+ */
+async function endWithChild(context: RunContext, child: Child, end: Finished, { method, what }: MachineRequest): Promise<void> {
+  const { journal, runtime } = context;
+  const { code, idle, reason = "", status } = end;
+  if (status === "cancelled") {
+    const requests = await retryStore(context, () => runtime.bus.since(runCancelRequested, child.run, 0));
+    if (requests.some(({ event }) => runOfSource(runtime.site, event.source) === undefined))
+      throw new RunEnd({ kind: "finish", status, reason: `${reason} (while it waited for the ${what})` });
+  }
+  if (method !== "restart" || code !== "needless" || !idle) return;
+  const hasEffects = childrenIn(journal.entries).length > 1 || journal.entries.some((entry) => entry.is === "done" && entry.effect);
+  if (!hasEffects) throw new RunEnd({ kind: "finish", status: "ok", code, reason });
+}
+
 /** Nobody expects a restart a day after its alert. A run that has begun continues, so that it leaves its machine in a known state. */
 async function cancelUnlessBegun({ name, runtime }: RunContext, child: Child, within: Duration): Promise<void> {
   const { entries } = await readJournal(runtime.store, journalSubject(child.function, child.run));
   if (hasActed(entries)) return;
   const wait = entries.findLast((entry) => entry.is === "waiting" || entry.is === "asked");
-  const cause = wait?.is === "asked" ? "nobody approved it" : (wait?.reason ?? "its run did not start");
+  const cause = wait?.is === "asked" ? `nobody approved it. The request was: ${wait.ask}` : (wait?.reason ?? "its run did not start");
   const data = { run: child.run, reason: `it could not start within ${within}: ${cause}` };
   await runtime.bus.publish(runCancelRequested, data, { id: overdueId(child.run), source: sourceOfRun(runtime.site, name.run) });
 }

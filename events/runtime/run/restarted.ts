@@ -1,89 +1,78 @@
-// No second restart for one reason, whoever wrote the function.
-import { reviveRequested } from "../../catalogue/power.ts";
-import { functionsIn } from "../../chain.ts";
-import { isRecovery } from "../../incidents.ts";
-import { type Entry, journalSubject, readJournal, runIdOf, runOfSource } from "../../journal.ts";
-import { hasActed, lastStart, openObligations } from "../../journal-queries.ts";
-import { restartedBy, restartedOtherwise, restartsMachine, siteEmitter } from "../../restarts.ts";
+// No second restart for one reason, and none for a reason that has gone, whoever wrote the function.
+import { readJournal, runIdOf, runOfSource } from "../../journal.ts";
+import { hasActed, lastStart } from "../../journal-queries.ts";
+import { isAdded, restartedBy, restartedOtherwise } from "../../restarts.ts";
 import { createRuns, maxClockSkewMs } from "../../runs.ts";
-import { deciderOf, isUnattended, senders } from "../../senders.ts";
-import { isBuiltinThat } from "../../shadowing.ts";
-import { elapsedSince } from "../../uptime.ts";
-import type { RunContext, RuntimeContext } from "../context.ts";
-import { RunEnd } from "../control.ts";
-import type { FunctionSpec } from "../function.ts";
-import type { ActVerb } from "../permit.ts";
+import type { RunContext } from "../context.ts";
+import { type End, RunEnd } from "../control.ts";
+import { alertResolved, isLeftAlone, needless } from "./called-off.ts";
+import {
+  changedAt,
+  isAutomaticRestart,
+  isResolved,
+  isUndoable,
+  originOf,
+  ownMarks,
+  parentOf,
+  reasonAgeMs,
+  type Started,
+} from "./reason.ts";
 import { retryStore, unlessEnded, withinTime } from "./waits.ts";
 
-type Started = Extract<Entry, { is: "started" }>;
-
-const changesSystem: readonly ActVerb[] = ["upgrade", "rollback", "apply-config", "configure", "os-reset", "flash", "set-bios"];
 /** No boot is this short, so a younger event needs no look at the machine. */
 const shortestBootMs = 10_000;
 const lookMs = 10_000;
 
-/**
- * Whether any restart does the function's job. The other built-in functions check for themselves whether their work is done: an upgrade
- * reads the version, a recovery probes the machine, and a revival asks the BMC.
- */
-function isFulfilledByRestart(spec: FunctionSpec): boolean {
-  if (!restartsMachine(spec)) return false;
-  if (spec.own === "added") return true;
-  return !isBuiltinThat(isRecovery, spec.on) && spec.on !== reviveRequested && !spec.acts.some((verb) => changesSystem.includes(verb));
+/** Ends a run whose restart is no longer needed. See `needlessEnd`. */
+export async function endIfNeedless(context: RunContext): Promise<void> {
+  const end = await needlessEnd(context);
+  if (end) throw new RunEnd(end);
 }
 
-/** Site code that recovers a machine is paced as Lightsout's, but need not check for itself whether the machine has restarted. */
-const mayBeSkipped = ({ event, runtime, spec }: RunContext): boolean =>
-  senders[deciderOf({ event, function: spec }, runtime.specs)].isSkippedAfterRestart || isUnattended({ event });
-
 /**
- * Ends a run as `needless` if no person has ordered it, it has changed nothing yet, and something else has restarted its machine since its
- * event. A built-in run that a site's function has requested also answers for that function's event.
+ * The end of a run that no person has ordered, if its alert was resolved or something else has restarted its machine since its reason. A
+ * built-in run that a site's function has requested also answers for that function's reason. Only the restarts of a site's functions are
+ * called off after the cordon.
  */
-export async function endIfRestarted(context: RunContext): Promise<void> {
-  const { journal, runtime, spec } = context;
+export async function needlessEnd(context: RunContext): Promise<End | undefined> {
+  const { event, journal, runtime, spec } = context;
   const { entries } = journal;
   const [own] = entries;
-  if (own?.is !== "started" || !isFulfilledByRestart(spec) || !mayBeSkipped(context)) return;
-  if (hasActed(entries) || openObligations(entries).some(({ run }) => run === undefined)) return;
-  const isRequest = spec.own !== "added" && siteEmitter(context, runtime.specs) !== undefined;
-  const parent = isRequest ? await retryStore(context, () => parentOf(runtime, own)) : undefined;
-  for (const origin of parent ? [parent, own] : [own]) {
-    const reason = await restartSince(context, origin);
-    if (reason !== undefined && !(await retryStore(context, () => hasCausedRestart(context, origin))))
-      throw new RunEnd({ kind: "finish", status: "ok", code: "needless", reason });
+  if (own?.is !== "started" || !isAutomaticRestart(spec, event, runtime.specs) || !isUndoable(entries)) return undefined;
+  const requested = await retryStore(context, () => originOf(context));
+  const isCordoned = hasActed(entries) || ownMarks(entries).length > 0;
+  if (isCordoned && (!requested || (await isLeftAlone(context)))) return undefined;
+  if (await retryStore(context, () => isResolved(context))) return alertResolved;
+  for (const origin of new Set([requested ?? own, own])) {
+    const reason = await restartSince(context, origin, isCordoned);
+    if (reason !== undefined && !(await retryStore(context, () => hasCausedRestart(context, origin)))) return needless(reason);
   }
+  return undefined;
 }
 
-/** Says who has restarted the run's machine since the event of `origin` was accepted. */
-async function restartSince(context: RunContext, origin: Started): Promise<string | undefined> {
+/** Says who has restarted the run's machine since the reason of `origin`. */
+async function restartSince(context: RunContext, origin: Started, isCordoned: boolean): Promise<string | undefined> {
   const { name, runtime, spec } = context;
   const { key: machine } = name;
-  const { anew } = await retryStore(context, () => runtime.ledger.of(machine));
-  if (anew && anew.position >= origin.position) return restartedBy(anew.run, machine);
+  const { anew, switched } = await retryStore(context, () => runtime.ledger.of(machine));
+  const isAfterEvent = anew !== undefined && anew.position >= origin.position;
+  // The event of a child run is later than the change that it applies.
+  const hasChanged = changedAt(context) !== undefined && (isAdded(spec) || origin.position !== context.position);
+  if (isAfterEvent && !hasChanged) return restartedBy(anew.run, machine);
   const witness = runtime.guards.find((guard) => guard.restartedWithin);
-  if (!witness) return undefined;
-  const agoMs = await retryStore(context, () => eventAgeMs(runtime, origin));
-  if (agoMs < shortestBootMs) return undefined;
+  // An alert's start and a function's change have a time, but no position among the events.
+  const isDated = hasChanged ? isAfterEvent : origin.event.lssince !== undefined;
+  if (!witness && !isDated) return undefined;
+  const agoMs = await retryStore(context, () => reasonAgeMs(context, origin));
+  const startedAt = switched?.to === "on" && switched.function === anew?.function ? Date.parse(switched.at) : 0;
+  if (anew && isDated && startedAt > runtime.clock.now() - agoMs) return restartedBy(anew.run, machine);
+  if (!witness || agoMs < shortestBootMs) return undefined;
   const look = async (signal: AbortSignal) => witness.restartedWithin?.(machine, agoMs, signal);
   const seen = await unlessEnded(context, (leftBehind) => withinTime(context, lookMs, look, leftBehind).catch(() => undefined));
-  // A built-in function sees this restart too, and waits until the machine is back.
-  if (!seen || (!seen.isBack && spec.own !== "added" && origin.position === context.position)) return undefined;
+  // A built-in function sees this restart too, and waits until the machine is back. No cordon is removed before that.
+  const needsReturn = isCordoned || (!isAdded(spec) && origin.position === context.position);
+  if (!seen || (needsReturn && !seen.isBack)) return undefined;
   return anew?.ended !== undefined && anew.ended >= origin.position ? restartedBy(anew.run, machine) : restartedOtherwise(machine);
-}
-
-/** The event may be older than its run, if no instance was running. */
-async function eventAgeMs({ clock, store }: RuntimeContext, started: Started): Promise<number> {
-  const [record] = await store.log.read("events", ">", { after: started.position - 1, limit: 1 });
-  return record?.seq === started.position ? clock.now() - record.time : elapsedSince(started, clock);
-}
-
-/** The start of the run that emitted this run's event. */
-async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
-  const [run, id] = [runOfSource(site, event.source), functionsIn(event).at(-1)];
-  const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
-  const entry = record?.data as unknown as Entry | undefined;
-  return entry?.is === "started" ? entry : undefined;
 }
 
 /** Whether the run `origin`, or a run that descends from it, has restarted the machine. Then a further restart is the function's intention. */

@@ -15,7 +15,7 @@ export interface StepMemory {
   /** @param isLasting the step counts also if it was done before an interruption */
   done(name: string, isLasting?: boolean): Done | undefined;
   /** Records a step's result. With `replay`, the handler then starts again from the top. */
-  record(name: string, result: Json | undefined, more?: Pick<Done, "position" | "timedOut">): Promise<void>;
+  record(name: string, result: Json | undefined, more?: Pick<Done, "effect" | "position" | "timedOut">): Promise<void>;
   /** The step in progress. */
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */

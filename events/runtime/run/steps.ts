@@ -6,6 +6,7 @@ import { marksFound, replayable, withValidApprovals } from "../../interruptions.
 import { type Obligation, type OutcomeCode, RunLostError } from "../../journal.ts";
 import { approvals, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
+import { isAdded } from "../../restarts.ts";
 import { shadowsBuiltin } from "../../shadowing.ts";
 import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
@@ -18,7 +19,9 @@ import { emitEvent } from "./emit.ts";
 import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
+import { isDrain } from "./reason.ts";
 import { childSteps } from "./restart.ts";
+import { needlessEnd } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { supervise } from "./supervised.ts";
 import { explainPortError } from "./unlisted-ports.ts";
@@ -33,6 +36,8 @@ export function createStep(memory: StepMemory): FunctionStep {
   const { runtime, journal, control } = context;
   const { clock } = runtime;
   const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
+  const reads = new Set<string>();
+  const noted = (effect: "change" | "event") => (isAdded(context.spec) ? { effect } : {});
 
   const step: FunctionStep = {
     self: {
@@ -49,7 +54,10 @@ export function createStep(memory: StepMemory): FunctionStep {
       memory.code = code;
       memory.result = result;
     },
-    read: (name, work, options) => step.run(name, (signal) => work(signal), options),
+    read(name, work, options) {
+      reads.add(name);
+      return step.run(name, (signal) => work(signal), options);
+    },
 
     run: (name, work, options = {}) =>
       memory.enter(name, async () => {
@@ -68,7 +76,8 @@ export function createStep(memory: StepMemory): FunctionStep {
         const result = await (guarded ? underGuard(context, name, tryIt) : tryIt());
         if (leaves && (await leftNothing?.(result))) await journal.append({ is: "cleared", kind: leaves.kind });
         if (clears) await journal.append({ is: "cleared", kind: clears });
-        await memory.record(name, result as Json | undefined);
+        const isChange = !reads.has(name) && !marks && !(guarded && isDrain(name));
+        await memory.record(name, result as Json | undefined, isChange ? noted("change") : {});
         return result;
       }),
 
@@ -172,7 +181,7 @@ export function createStep(memory: StepMemory): FunctionStep {
           );
         }
         await emitEvent(context, name, runtime.bus.learn(event) as EventDefinition, data);
-        await memory.record(name, undefined);
+        await memory.record(name, undefined, noted("event"));
       }),
   };
   if (context.spec.own) supervise(step, memory);
@@ -207,6 +216,8 @@ const guardEveryMs = 5000;
 /** Runs `work`, aborts it when a guard no longer allows it, and starts it again when all guards do. */
 async function underGuard<Result>(context: RunContext, step: string, work: (halt: AbortSignal) => Promise<Result>): Promise<Result> {
   const { clock } = context.runtime;
+  // An error here means that the run has ended, which stops the work too.
+  const mayCallOff = async () => isDrain(step) && (await needlessEnd(context).catch(() => undefined)) !== undefined;
   for (;;) {
     await untilAllowed(context, step, "before the work");
     const halt = new AbortController();
@@ -214,7 +225,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
     const watching = (async () => {
       while (!done.signal.aborted) {
         await clock.sleep(guardEveryMs, done.signal).catch(() => undefined);
-        if (!done.signal.aborted && (await wouldHold(context, step)))
+        if (!done.signal.aborted && ((await wouldHold(context, step)) || (await mayCallOff())))
           return halt.abort(new LightsoutError("LO_HELD", "blocked by a guard"));
       }
     })();

@@ -85,7 +85,10 @@ export async function accept(
       cause,
       time,
       key,
-      ...(incoming.isProgram && { provenance: { lsauto: true } }),
+      provenance: {
+        ...(incoming.isProgram && { lsauto: true }),
+        ...(incoming.since !== undefined && { lssince: new Date(incoming.since).toISOString() }),
+      },
     })
     .catch(async (error: unknown) => {
       // The sender is told that the order failed, so it must not stay in the ledger. If this fails too, `sweepOrders` reverts it later.

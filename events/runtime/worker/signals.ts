@@ -1,7 +1,7 @@
 import type { StoredEvent } from "../../bus.ts";
 import { clusterSeen } from "../../catalogue/node.ts";
 import { functionResumed, runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
-import { runFinished, runSuperseded } from "../../catalogue/run.ts";
+import { alertEnded, runFinished, runSuperseded } from "../../catalogue/run.ts";
 import { isEventOf } from "../../shadowing.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -20,8 +20,10 @@ export interface RunSignals {
   catchUp(one: ActiveRun): Promise<void>;
 }
 
-/** Events, besides releases, that may end any run's wait: a machine or budget is free, trust has changed, or the cluster is reachable. */
-const endsWaits: ReadonlySet<string> = new Set([runFinished.type, trustChanged.type, clusterSeen.type, functionResumed.type]);
+/** Events, besides releases, that may end any run's wait: a machine or budget is free, trust has changed, and so on. */
+const endsWaits: ReadonlySet<string> = new Set(
+  [runFinished, trustChanged, clusterSeen, functionResumed, alertEnded].map(({ type }) => type),
+);
 
 /** How many events are kept in memory, for runs that start after an event about them has arrived. */
 const maxRecent = 1000;

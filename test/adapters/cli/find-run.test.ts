@@ -41,3 +41,14 @@ test("only show falls back to a machine's latest finished run", async () => {
   expect((await run("cancel", "r740-01")).err).toContain("r740-01 has no unfinished run");
   expect((await run("approve", "r740-01", "--yes")).err).toContain("r740-01 has no pending approval");
 });
+
+test.each([1, 2])("cancel takes a machine on which %i runs of one function wait for their child runs", async (count) => {
+  const { operator, run } = await createRig();
+  const parents = ["one", "two"].slice(0, count);
+  for (const id of parents) {
+    operator.begin(id, { key: "r740-01", function: "nic-stuck" });
+    operator.begin(`child-${id}`, { key: "r740-01", event: { type: "power-cycle", id, source: `lightsout/test/run/${id}` } });
+  }
+  expect((await run("cancel", "r740-01")).exit).toBe(0);
+  expect(operator.accepted.map(({ data }) => data.run).toSorted()).toEqual(parents);
+});

@@ -71,6 +71,7 @@ describe.each(ways)("a restart by %s", (_, handler, options) => {
     const needless = (await rig.runsOf(machine)).filter(({ outcome }) => outcome?.code === "needless");
     const reason = expect.stringMatching(/^ok: no restart was needed, because run \w+ has already restarted gpu-02$/);
     expect(needless).toMatchObject([{ reason }, { reason }]);
+    await rig.clock.sleep(30 * minutes);
     await alert(rig);
     await rig.clock.sleep(10 * minutes);
     expect(boots(rig)).toBe(3);
@@ -217,7 +218,10 @@ describe("turns", () => {
 describe("budgets", () => {
   test.for([1, 2])("a function gets all %i restarts of a machine, and one recovery is left", async (count) => {
     const rig = await start(own(restart), { budget: `{ perMachine: [${count}/24h] }` });
-    for (let sent = 0; sent < count; sent++) expect(await rig.ended(await alert(rig))).toBe("ok");
+    for (let sent = 0; sent < count; sent++) {
+      await rig.clock.sleep(30 * minutes);
+      expect(await rig.ended(await alert(rig))).toBe("ok");
+    }
     expect(await rig.ended(await alert(rig))).toBe("refused");
     const run = await lost(rig);
     await rig.until("it is recovered", async () => (await lastOf(rig, run)) === "finished ok");

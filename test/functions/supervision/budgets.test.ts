@@ -5,6 +5,8 @@ import { drillsRequested, forceOff, powerCycle, powerOffRequested, powerOn, runF
 import { lost, rack } from "../rig.ts";
 import { forward, machine, own, ping, pong, startWith } from "./site.ts";
 
+/** An event that returns sooner needs approval for its restart. */
+const newReasonMinutes = 36;
 const acting = { uses: ["inventory", "power"], acts: ["force-off", "power-on"] };
 const cycles =
   (times: number) =>
@@ -17,7 +19,7 @@ const cycles =
 
 test("an alert that passes through two functions uses the budget, and a person's command does not", async () => {
   const site = await startWith([forward("first", ping, pong), forward("second", pong, powerCycle)]);
-  await site.repeat(4);
+  await site.repeat(4, site.alert, newReasonMinutes);
   expect(site.restarts()).toBe(2);
   expect(await site.problems()).toMatchObject([{ kind: "function-budget", subject: "first+second", machines: [machine] }]);
   await site.repeat(1, () => site.say("ping", { machine }));
@@ -70,7 +72,7 @@ test.each([runFinished, powerCycle])("a hook on $type of a person's command is n
     if (event.data.machine === "gpu-01") await step.emit("cycle", powerCycle, { machine });
   });
   const site = await startWith([hook]);
-  await site.repeat(4, () => site.say("power-cycle", { machine: "gpu-01" }));
+  await site.repeat(4, () => site.say("power-cycle", { machine: "gpu-01" }), newReasonMinutes);
   expect([site.restarts("gpu-01"), site.restarts()]).toEqual([4, 2]);
 });
 

@@ -37,10 +37,10 @@ export async function startWith(functions, options = {}) {
     restarts: (name = machine) => rig.world.machine(name).did.on,
     asProgram: async (type: string, data: object) =>
       (await rig.worker.accept({ type, data, origin: "operator", source: "test", actor: "ci", isProgram: true })).runs[0],
-    async repeat(times: number, send = () => alert()) {
+    async repeat(times: number, send = () => alert(), everyMinutes = 6) {
       for (let sent = 0; sent < times; sent++) {
         await send();
-        await pass(6);
+        await pass(everyMinutes);
       }
     },
   };

@@ -1,0 +1,96 @@
+// Returns a machine to service if a site's function is cancelled, or its restart becomes needless, after the cordon.
+import { functionsIn } from "../../chain.ts";
+import { explain } from "../../errors.ts";
+import { type Entry, RunLostError } from "../../journal.ts";
+import { inheritedMarks } from "../../journal-queries.ts";
+import { isAdded } from "../../restarts.ts";
+import { Approved } from "../approved.ts";
+import type { RunContext } from "../context.ts";
+import type { End } from "../control.ts";
+import type { ActIntent } from "../function.ts";
+import { isUndoable, ownMarks } from "./reason.ts";
+import { persist, withinTime } from "./waits.ts";
+
+type Finish = Extract<End, { kind: "finish" }>;
+
+/** The part of the cluster's port that is needed here. */
+interface Uncordoning {
+  uncordon(machine: string, by: { readonly run: string; readonly inherited: readonly string[] }, signal: AbortSignal): Promise<unknown>;
+}
+
+const step = "call it off";
+const attempts = 6;
+const attemptMs = 15_000;
+const pauseMs = 10_000;
+
+/** The end of a run whose restart is not needed. */
+export const needless = (reason: string): Finish => ({ kind: "finish", status: "ok", code: "needless", reason, isCalledOff: true });
+
+/** Like `needless`, if nothing has restarted the machine, because the reason has gone by itself. */
+export const reasonGone = (why: string): Finish => ({ ...needless(`no restart was needed, because ${why}`), isSkipped: true });
+
+export const alertResolved: Finish = reasonGone("the alert was resolved");
+
+/** Whether a freeze or a hold forbids changes to the run's machine, or may forbid them. */
+export async function isLeftAlone({ event, name, runtime, spec }: RunContext): Promise<boolean> {
+  const intent: ActIntent = {
+    run: name.run,
+    function: spec,
+    event,
+    step,
+    machine: name.key,
+    verb: "cordon",
+    first: false,
+    approved: new Approved([], []),
+    observed: { is: "not-done", seen: "cordoned" },
+  };
+  const guards = runtime.guards.filter((guard) => guard.name === "freeze" || guard.name === "hold");
+  const verdicts = await Promise.all(guards.map((guard) => guard.check(intent).catch(() => undefined)));
+  return verdicts.some((verdict) => verdict?.says !== "allow");
+}
+
+/** The end that `backInService` has recorded. The run must not continue after that, because its cordon may be gone. */
+export function recordedEnd(entries: readonly Entry[]): Finish | undefined {
+  const entry = entries.findLast((one) => one.is === "done" && one.step === step && one.effect === "end");
+  return entry?.is === "done" ? (entry.result as unknown as Finish) : undefined;
+}
+
+/** Removes the cordon of a run that was called off, if the run has changed nothing else. Returns the end to record. */
+export async function backInService(context: RunContext, end: Finish): Promise<Finish> {
+  const { entries } = context.journal;
+  if (!isCalledOff(context, end) || ownMarks(entries).length === 0 || !isUndoable(entries)) return end;
+  // A cordon that an earlier run has left has a reason of its own.
+  const mayUncordon = !inheritedMarks(entries).includes("cordon") && !(await isLeftAlone(context));
+  if (mayUncordon && (await uncordon(context, end))) return end;
+  // A successful run that leaves a mark would quarantine its machine. A cancelled run only has the mark reported.
+  return { kind: "finish", status: "cancelled", reason: end.reason };
+}
+
+function isCalledOff({ event, journal, runtime, spec }: RunContext, end: Finish): boolean {
+  if (end.isCalledOff) return true;
+  // Whoever abandons a parked run is told that the machine stays as it is.
+  if (end.status !== "cancelled" || journal.entries.some((entry) => entry.is === "word" && entry.word === "abandon")) return false;
+  const causes = [...functionsIn(event), spec.id];
+  return runtime.specs.some((one) => isAdded(one) && causes.includes(one.id));
+}
+
+/** Returns whether the cordon is gone. It gives up after a few minutes, because the run keeps its machine meanwhile. */
+async function uncordon(context: RunContext, end: Finish): Promise<boolean> {
+  const { control, journal, name, runtime } = context;
+  const cluster = runtime.ports.cluster as Uncordoning | undefined;
+  if (!cluster) return false;
+  if (!recordedEnd(journal.entries)) await journal.append({ is: "done", step, effect: "end", result: { ...end } });
+  const remove = (signal: AbortSignal) => cluster.uncordon(name.key, { run: name.run, inherited: [] }, signal);
+  for (let attempt = 1; ; attempt += 1) {
+    const isOurs = await persist(context, "cannot confirm that it owns the run", () => journal.stillOurs());
+    if (!isOurs) throw new RunLostError(name.run);
+    const failure = await withinTime(context, attemptMs, remove).then(() => undefined, explain);
+    if (failure === undefined) break;
+    if (control.stopping) throw new RunLostError(name.run);
+    await journal.append({ is: "failed", step, attempt, error: failure });
+    if (attempt === attempts || control.isUrgent) return false;
+    await runtime.clock.sleep(pauseMs, control.signal).catch(() => undefined);
+  }
+  await journal.append({ is: "cleared", kind: "cordon" });
+  return true;
+}

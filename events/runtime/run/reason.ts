@@ -1,0 +1,91 @@
+// The reason for a run's restart: the event that it answers, and the time from which that reason dates.
+
+import { reviveRequested } from "../../catalogue/power.ts";
+import { alertEnded } from "../../catalogue/run.ts";
+import { functionsIn } from "../../chain.ts";
+import type { StoredCloudEvent } from "../../define-event.ts";
+import { isRecovery } from "../../incidents.ts";
+import { type Entry, journalSubject, runOfSource } from "../../journal.ts";
+import { lastAct, openObligations } from "../../journal-queries.ts";
+import { isAdded, maxAlertAgeMs, restartsMachine, siteEmitter } from "../../restarts.ts";
+import { deciderOf, isUnattended, senders } from "../../senders.ts";
+import { isBuiltinThat } from "../../shadowing.ts";
+import { elapsedSince } from "../../uptime.ts";
+import type { RunContext, RuntimeContext } from "../context.ts";
+import type { FunctionSpec } from "../function.ts";
+import type { ActVerb } from "../permit.ts";
+
+export type Started = Extract<Entry, { is: "started" }>;
+
+const changesSystem: readonly ActVerb[] = ["upgrade", "rollback", "apply-config", "configure", "os-reset", "flash", "set-bios"];
+
+/**
+ * Whether the run only restarts its machine, and no person has ordered it. The other built-in functions check for themselves whether their
+ * work is done: an upgrade reads the version, a recovery probes the machine, and a revival asks the BMC.
+ */
+export function isAutomaticRestart(spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): boolean {
+  if (!restartsMachine(spec)) return false;
+  // Site code that recovers a machine is paced as Lightsout's, but need not check for itself whether the machine has restarted.
+  if (!senders[deciderOf({ event, function: spec }, specs)].isSkippedAfterRestart && !isUnattended({ event })) return false;
+  if (isAdded(spec)) return true;
+  return !isBuiltinThat(isRecovery, spec.on) && spec.on !== reviveRequested && !spec.acts.some((verb) => changesSystem.includes(verb));
+}
+
+/** The site's function that wants the run's restart: the run's own function, or the one that has requested the run. */
+export const requesterOf = (spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined =>
+  isAdded(spec) ? spec : siteEmitter({ event }, specs);
+
+/** The start of the run of the site's function that wants this run's restart; `undefined` for any other run. */
+export async function originOf({ event, journal, runtime, spec }: RunContext): Promise<Started | undefined> {
+  const [own] = journal.entries;
+  const { specs } = runtime;
+  if (own?.is !== "started" || !requesterOf(spec, event, specs) || !isAutomaticRestart(spec, event, specs)) return undefined;
+  return isAdded(spec) ? own : await parentOf(runtime, own);
+}
+
+/** The start of the run that emitted this run's event. */
+export async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
+  const [run, id] = [runOfSource(site, event.source), functionsIn(event).at(-1)];
+  const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
+  const entry = record?.data as unknown as Entry | undefined;
+  return entry?.is === "started" ? entry : undefined;
+}
+
+/** Whether a guarded step is a drain. That only prepares a restart, so it is no change that the restart has to apply. */
+export const isDrain = (step: string): boolean => /\bdrain\b/.test(step);
+
+const isChange = (entry: Entry): boolean => entry.is === "done" && entry.effect === "change";
+
+/** When the site's function last made a change of its own, which the restart may have to apply. */
+export function changedAt({ event, journal }: Pick<RunContext, "event" | "journal">): number | undefined {
+  return journal.entries.findLast(isChange)?.at ?? (event.lschanged === undefined ? undefined : Date.parse(event.lschanged));
+}
+
+/** The marks that the run has set itself. */
+export const ownMarks = (entries: readonly Entry[]) => openObligations(entries).filter(({ run }) => run === undefined);
+
+/** Whether the run has at most cordoned and drained its machine, so that an uncordon undoes everything. */
+export function isUndoable(entries: readonly Entry[]): boolean {
+  if (lastAct(entries, (verb) => verb !== "cordon") || ownMarks(entries).some(({ kind }) => kind !== "cordon")) return false;
+  const cordon = entries.findIndex((entry) => entry.is === "obliged");
+  return cordon === -1 || entries.findLastIndex(isChange) < cordon;
+}
+
+/** How long ago the reason of `origin` arose: at the start of its alert, at its event, or at the function's later change. */
+export async function reasonAgeMs(context: RunContext, origin: Started): Promise<number> {
+  const { clock, store } = context.runtime;
+  // The event may be older than its run, if no instance was running.
+  const [record] = await store.log.read("events", ">", { after: origin.position - 1, limit: 1 });
+  const eventMs = record?.seq === origin.position ? clock.now() - record.time : elapsedSince(origin, clock);
+  const changed = changedAt(context);
+  if (changed !== undefined) return Math.min(eventMs, clock.now() - changed);
+  const { lssince } = origin.event;
+  return lssince === undefined ? eventMs : Math.min(Math.max(eventMs, clock.now() - Date.parse(lssince)), eventMs + maxAlertAgeMs);
+}
+
+/** Whether the run's restart answers an alert that has been resolved, and can still be called off. */
+export async function isResolved(context: RunContext): Promise<boolean> {
+  const origin = await originOf(context);
+  if (origin?.event.lssince === undefined || changedAt(context) !== undefined || !isUndoable(context.journal.entries)) return false;
+  return (await context.runtime.bus.since(alertEnded, origin.event.id, 0)).length > 0;
+}

@@ -1,0 +1,172 @@
+// A restart that did not help is repeated only with a person's approval.
+import { eventSubject } from "../../bus.ts";
+import { functionsIn } from "../../chain.ts";
+import type { StoredCloudEvent } from "../../define-event.ts";
+import { dayMs, humanDuration } from "../../duration.ts";
+import { DeniedError } from "../../errors.ts";
+import { withValidApprovals } from "../../interruptions.ts";
+import { type Entry, journalSubject, runIdOf, runOfSource, type Verdict } from "../../journal.ts";
+import { countRestarts, hasActed, lastStart, outcomeOf } from "../../journal-queries.ts";
+import type { LedgerEntry } from "../../ledger.ts";
+import { type Answered, isAdded, nextAnswered, quietMs } from "../../restarts.ts";
+import type { RunContext, RunName, RuntimeContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
+import type { FunctionSpec } from "../function.ts";
+import { decide, denialText, overtaken } from "./approve.ts";
+import { reasonGone } from "./called-off.ts";
+import { changedAt, isAutomaticRestart, originOf, requesterOf, type Started } from "./reason.ts";
+import { retryStore } from "./waits.ts";
+
+const step = "repeat the restart";
+
+/** A restart for an event that has kept coming since the function's last restart of the machine. */
+export interface Repeat {
+  readonly requester: FunctionSpec;
+  readonly origin: Started;
+  readonly answered: Answered;
+}
+
+/** The function that wants the run's restart, unless its author has already said how often it may restart: by a schedule or a limit. */
+function watchedRequester(spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined {
+  const requester = requesterOf(spec, event, specs);
+  if (!requester || !isAutomaticRestart(spec, event, specs)) return undefined;
+  const causes = [...functionsIn(event), spec.id];
+  return specs.some((one) => isAdded(one) && causes.includes(one.id) && (one.limit || one.on.schedule)) ? undefined : requester;
+}
+
+function withAnswered(entry: LedgerEntry, id: string, next: Answered | undefined): LedgerEntry {
+  if (next === entry.answered?.[id]) return entry;
+  const { answered: { [id]: _, ...others } = {}, ...rest } = entry;
+  const answered = next ? { ...others, [id]: next } : others;
+  return Object.keys(answered).length > 0 ? { ...rest, answered } : rest;
+}
+
+/** Records that a finished run has restarted its machine for a site's function. Idempotent. */
+export async function noteAnswered(
+  { ledger, site, specs }: Pick<RuntimeContext, "ledger" | "site" | "specs">,
+  name: RunName,
+  machine: string,
+  entries: readonly Entry[],
+): Promise<void> {
+  const [started, finished] = [entries[0], entries.at(-1)];
+  const spec = specs.find(({ id }) => id === name.function);
+  if (!spec || started?.is !== "started" || finished?.is !== "finished" || finished.code === "needless") return;
+  const requester = watchedRequester(spec, started.event, specs);
+  const start = requester && countRestarts(entries) > 0 ? lastStart(entries) : undefined;
+  const position = start && outcomeOf(entries, start)?.position;
+  if (!requester || position === undefined) return;
+  const run = requester === spec ? name.run : (runOfSource(site, started.event.source) ?? name.run);
+  await ledger.change(machine, (now) => {
+    const isKnown = (now.answered?.[requester.id]?.position ?? -1) >= position;
+    return isKnown ? now : withAnswered(now, requester.id, { run, at: finished.at, position });
+  });
+}
+
+/** Adds the events that have arrived since the record was last changed, and returns it. Each event is read once, however many follow. */
+async function catchUp(context: RunContext, requester: FunctionSpec, origin: Started, isAsking: boolean): Promise<Answered | undefined> {
+  const { ledger, store } = context.runtime;
+  const machine = context.name.key;
+  const before = (await ledger.of(machine)).answered?.[requester.id];
+  if (!before) return undefined;
+  const after = before.last?.position ?? before.position;
+  const events = await store.log.read("events", eventSubject(requester.on, origin.event.subject), { after });
+  const { answered } = await ledger.change(machine, (now) => {
+    const known = now.answered?.[requester.id];
+    return known ? withAnswered(now, requester.id, nextAnswered(known, events, isAsking)) : now;
+  });
+  return answered?.[requester.id];
+}
+
+const decisionIn = (entries: readonly Entry[]) =>
+  withValidApprovals(entries).findLast(
+    (entry): entry is Extract<Entry, { is: "decided" }> => entry.is === "decided" && entry.step === step,
+  );
+
+const didNotHelp = ({ answered, requester }: Pick<Repeat, "answered" | "requester">, machine: string): string =>
+  `The restart of ${machine} by ${requester.id} (run ${answered.run}) did not help: ${requester.on.type} was reported again`;
+
+/**
+ * Returns the repetition that this run must ask about before its first act. Ends the run if another run has asked already, so that one
+ * series of events makes one question.
+ */
+export async function repeatOf(context: RunContext): Promise<Repeat | undefined> {
+  const { event, journal, name, runtime, spec } = context;
+  const requester = watchedRequester(spec, event, runtime.specs);
+  if (!requester || hasActed(journal.entries) || decisionIn(journal.entries)?.approved) return undefined;
+  const origin = await retryStore(context, () => originOf(context));
+  // A function that sends its event to itself is its own schedule.
+  if (!origin || functionsIn(origin.event).at(-1) === requester.id) return undefined;
+  const isAsking = journal.entries.some((entry) => entry.is === "asked" && entry.step === step);
+  const answered = await retryStore(context, () => catchUp(context, requester, origin, isAsking));
+  // One run of a function may restart a machine several times on purpose.
+  if (!answered?.last || answered.run === runIdOf(runtime.site, origin.function, origin.event.source, origin.event.id)) return undefined;
+  const repeat = { requester, origin, answered };
+  if (answered.asked?.run === name.run) return repeat;
+  const state = await retryStore(context, () => stateOfQuestion(runtime, answered));
+  if (state !== undefined) throw notAskedAgain(repeat, name.key, state);
+  const asked = { run: name.run, function: spec.id };
+  const mark = (now: LedgerEntry) => withAnswered(now, requester.id, { ...(now.answered?.[requester.id] ?? answered), asked });
+  await retryStore(context, () => runtime.ledger.change(name.key, mark));
+  return repeat;
+}
+
+/** Ends a run that would wait for its machine while the run that holds it asks about the same restart. */
+export async function endIfAsking(context: RunContext, holder: { readonly run: string }, entries: readonly Entry[]): Promise<void> {
+  const { event, journal, name, runtime, spec } = context;
+  const requester = watchedRequester(spec, event, runtime.specs);
+  if (!requester || hasActed(journal.entries) || decisionIn(entries)) return;
+  const { answered: all } = await retryStore(context, () => runtime.ledger.of(name.key));
+  const answered = all?.[requester.id];
+  if (answered?.asked?.run !== holder.run) return;
+  const origin = await retryStore(context, () => originOf(context));
+  if (origin) await retryStore(context, () => catchUp(context, requester, origin, true));
+  throw notAskedAgain({ answered, requester }, name.key, `Run ${holder.run} is waiting to repeat it`);
+}
+
+/** Says why an earlier run's question still counts, if it does. Unless it was declined, it is asked at most once a day. */
+async function stateOfQuestion({ clock, store }: RuntimeContext, { asked }: Answered): Promise<string | undefined> {
+  const last = asked && ((await store.log.last("journal", journalSubject(asked.function, asked.run)))?.data as Entry | undefined);
+  if (!asked || last?.is !== "finished") return undefined;
+  const isDeclined = last.status === "denied" && last.code !== "unanswered";
+  const isRecent = last.status === "cancelled" && clock.now() - last.at < dayMs;
+  return isDeclined || isRecent ? `Another restart was not approved in run ${asked.run}` : undefined;
+}
+
+function notAskedAgain(repeat: Pick<Repeat, "answered" | "requester">, machine: string, state: string): RunEnd {
+  const reason = `${didNotHelp(repeat, machine)}. ${state}. To restart it anyway: lightsout power cycle ${machine}`;
+  return new RunEnd({ kind: "finish", status: "denied", reason, isSkipped: true });
+}
+
+/**
+ * Says that the last restart did not help, and asks before another. Returns if a person approves.
+ *
+ * @param verdicts the approval also covers the question of the guard `trust`, which would be the same
+ */
+export async function askToRepeat(context: RunContext, repeat: Repeat, verdicts: readonly Verdict[]): Promise<undefined> {
+  const { journal, name } = context;
+  const { requester } = repeat;
+  const hasStopped = reasonGone(`${requester.on.type} has not been reported for ${humanDuration(quietMs)}`);
+  if (decisionIn(journal.entries)?.who === overtaken) throw new RunEnd(hasStopped);
+  const trust = verdicts.find(({ guard, says }) => guard === "trust" && says === "ask");
+  const because = didNotHelp(repeat, name.key);
+  const answer = await decide(context, step, {
+    ask: `${because}. Check the machine for a fault that a restart cannot fix. Restart it again?`,
+    plan: { function: requester.id, machine: name.key, ...(trust && { settles: { trust: [...(trust.about ?? [trust.reason])] } }) },
+    wipes: false,
+    withinMs: dayMs,
+    outlastsEvent: true,
+    needless: () => isQuiet(context, repeat),
+  });
+  if (answer.who === overtaken) throw new RunEnd(hasStopped);
+  if (!answer.approved) throw new DeniedError(`${because}. Another restart was not approved: ${denialText(answer)}`);
+  return undefined;
+}
+
+/** Whether the event has stopped. An alert is sent only once while it fires, and a function's change still needs its restart. */
+async function isQuiet(context: RunContext, { origin, requester }: Repeat): Promise<boolean> {
+  if (origin.event.lssince !== undefined || changedAt(context) !== undefined) return false;
+  const answered = await catchUp(context, requester, origin, true);
+  // No event could arrive while Lightsout was down, so the time counts from the last takeover.
+  const listening = context.journal.entries.findLast(({ is }) => is === "asked" || is === "fenced");
+  return context.runtime.clock.now() - Math.max(answered?.last?.at ?? 0, listening?.at ?? 0) >= quietMs;
+}
