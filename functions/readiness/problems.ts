@@ -1,7 +1,7 @@
-import { type Advice, lightsout, type Problem, patienceMs, sameUuid } from "#events";
+import { type Advice, isDistrusted, lightsout, type Problem, patienceMs, sameUuid } from "#events";
 import { statusOf } from "../fleet/status.ts";
 import { replacedBoard } from "../rules/identity.ts";
-import { isFault } from "./classify.ts";
+import { isFault, readinessFor } from "./classify.ts";
 import { reasonOf } from "./rules/reasons.ts";
 import type { Surveyed } from "./survey.ts";
 
@@ -10,7 +10,12 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const { code } = first.readiness;
   const flags = first.needsForcedDrill ? ["--force-off"] : [];
   if (code === "drill-lapsed") return { commands: [lightsout("drill", name, ...flags), lightsout("machines")] };
-  if (code === "bmc-disproved") return { commands: [lightsout("doctor", name), lightsout("restart-bmc", name), lightsout("drill", name)] };
+  if (code === "bmc-disproved" && !isDistrusted(first.facts.power))
+    return { commands: [lightsout("drill", name), lightsout("doctor", name)] };
+  if (code === "bmc-disproved") {
+    const hands = "Check that the BMC belongs to this machine. Then restart the BMC or update its firmware, and run a drill";
+    return { hands, commands: [lightsout("doctor", name), lightsout("restart-bmc", name), lightsout("drill", name)] };
+  }
   if (code === "budget") return { commands: [lightsout("runs"), lightsout("why", name)] };
   return { commands: [lightsout("doctor"), lightsout("why", name)], ...(code === "identity" && identityFix(first, all)) };
 }
@@ -21,10 +26,20 @@ function isUndisturbed({ facts }: Surveyed): boolean {
   return node === "ready" && !diagnosis && !facts.run && !facts.hold;
 }
 
+/** Readiness predicts a hang, and a BMC that reads On again is believed after a forced power-off. Its Off after a power loss is not. */
+function withoutTrustedBmc(one: Surveyed): Surveyed | [] {
+  const { facts, readiness } = one;
+  if (!facts.machine.bmc || !isDistrusted(facts.power, true) || readiness.code === "bmc-disproved") return [];
+  const reason = "its volumes would stay attached, because its BMC is not trusted until it has followed a power cycle or passed a drill";
+  return { ...one, readiness: readinessFor({ state: "blocked", key: "bmc-disproved", reason }) };
+}
+
 /** One problem for each fault that leaves serving machines unprotected, unless another controller lists it. */
 export function readinessProblems(surveyed: readonly Surveyed[]): Problem[] {
   const isQuorumExpected = surveyed.filter(({ facts }) => facts.machine.role === "control-plane").every(isUndisturbed);
-  const serving = surveyed.filter(({ facts, readiness }) => isFault(readiness) && facts.node?.ready === "true");
+  const serving = [...surveyed, ...surveyed.flatMap(withoutTrustedBmc)].filter(
+    ({ facts, readiness }) => isFault(readiness) && facts.node?.ready === "true",
+  );
   return [...Map.groupBy(serving, ({ readiness }) => readiness.code ?? "")].flatMap(([code, group]): Problem[] => {
     const reason = reasonOf(code);
     const [first] = group;

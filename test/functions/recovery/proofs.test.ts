@@ -53,11 +53,11 @@ test("once it reads On again, it frees volumes after a cut that it follows, and 
   await lie();
   box.bmc.reads = undefined;
   await pass(300);
-  expect(await problems()).toEqual([]);
+  expect(await problems()).toEqual(["normal unprotected"]);
   box.hang();
   await rig.until("it is back", () => box.did.on > 0 && serves(box));
   await pass(120);
-  expect([box.did.taint, (await seen())?.disproved]).toEqual([1, undefined]);
+  expect([box.did.taint, (await seen())?.disproved, await problems()]).toEqual([1, undefined, []]);
 });
 
 test("until then, its next Off frees no volume", async () => {
@@ -85,11 +85,16 @@ test("the lease of a boot between two Off readings disproves nothing", async () 
   ]);
 });
 
-test("a drill makes it trusted", async () => {
-  const { box, lie, rig, runDrill, seen } = await start();
+test("it stays listed with the drill that makes it trusted", async () => {
+  const { box, lie, pass, problems, rig, runDrill, seen } = await start();
   await lie();
   box.bmc.reads = undefined;
+  await pass(300);
+  const [{ commands, what }] = await rig.runtime.attention.all();
+  expect([what, commands[0]]).toEqual([expect.stringContaining("cannot be fenced after a power loss"), `lightsout drill ${name}`]);
   expect([await rig.ended(await runDrill()), (await seen())?.disproved]).toEqual(["ok", undefined]);
+  await pass(120);
+  expect(await problems()).toEqual([]);
 });
 
 test("an Off that comes seconds early, and a stored Off of a machine that has started, disprove nothing", async () => {
