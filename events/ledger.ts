@@ -55,6 +55,8 @@ export interface LedgerEntry extends DesiredPower {
     /** Set once the machine has been on again, whoever started it. Earlier releases did not write this. */
     readonly over?: true;
   };
+  /** The run that requested the power-off `event`, and then did not finish. It counts only while that request is the desired power. */
+  readonly leftOff?: { readonly run: string; readonly function: string; readonly event: string };
   /** What was read of the machine during its last loss, and when it last started. */
   readonly life?: Life;
   /** An act with an unknown outcome. The next run on the machine waits `settleMs` before it does anything, an urgent order `inFlightMs`. */
@@ -98,6 +100,10 @@ export function switchedOffBy(entry: LedgerEntry, offSinceMs: number): LedgerEnt
   const cut = standingCut(entry);
   return cut && Math.abs(offSinceMs - Date.parse(cut.at)) < seenLateMs ? cut : undefined;
 }
+
+/** The run that has left the machine off although nobody chose that. Any later request about its power is a decision. */
+export const standingLeftOff = ({ event, leftOff, want }: LedgerEntry): LedgerEntry["leftOff"] =>
+  want === "off" && leftOff?.event === event ? leftOff : undefined;
 
 /** Applies a reading of a lost machine. Returns the same entry if the reading shows nothing new. */
 export function withLife(entry: LedgerEntry, reading: LifeReading, now: Dated): LedgerEntry {

@@ -130,6 +130,7 @@ export {
   replaceDesired,
   setShed,
   standingCut,
+  standingLeftOff,
   standingOrderCode,
   switchedOffBy,
   withLife,

@@ -74,6 +74,7 @@ const kinds = {
   // Unfinished work
   left: { unfinished: "cleanup" },
   order: { unfinished: "request" },
+  "left-off": {},
   running: {},
   cordon: {},
   taint: {},

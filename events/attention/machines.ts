@@ -7,6 +7,7 @@ import { builtinTypeOf } from "../shadowing.ts";
 import { listed, plural } from "../words.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { lightsout } from "./command.ts";
+import { leftOffByFunctions } from "./left-off.ts";
 import type { Problem } from "./problem.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
@@ -32,6 +33,7 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     // A removed machine may be unplugged.
     ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
     ...partlyCarriedOut(site),
+    ...leftOffByFunctions(site),
     ...marked(site),
     ...runningAgain(site),
     ...halfInstalled(site),

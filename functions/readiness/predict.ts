@@ -11,6 +11,7 @@ import {
   type PowerFailure,
   pausesIn,
   readAccepted,
+  standingLeftOff,
   worstVerdict,
 } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
@@ -55,6 +56,8 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
 
   const find = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
     const { entry, machine, node, power } = facts;
+    const leftOff = standingLeftOff(entry);
+    if (leftOff) return { state: "blocked", key: "left-off", reason: `the function ${leftOff.function} powered it off and did not finish` };
     if (!shouldServe(facts))
       return entry.want === "off" && !entry.asleep
         ? { state: "blocked", key: "off", reason: "it is meant to be off" }

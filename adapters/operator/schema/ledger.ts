@@ -118,6 +118,10 @@ export const ledgerEntry = component<LedgerEntry>()(
         })
         .exactOptional()
         .describe("the last run that ended with the machine powered off"),
+      leftOff: z
+        .strictObject({ run: z.string(), function: z.string(), event: z.string() })
+        .exactOptional()
+        .describe("the run that requested a power-off and then did not finish; it applies while `event` is the entry's event"),
       life: life.exactOptional(),
       switched: switched.exactOptional(),
       unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number(), inFlightMs: z.number().exactOptional() }).exactOptional(),

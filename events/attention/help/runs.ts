@@ -74,6 +74,15 @@ export const runHelp = {
       step("Or force it off, without a drain", "lightsout power off <machine> --hard"),
     ],
   },
+  "left-off": {
+    meaning: "One of your functions powered the machine off, and its run ended early. The machine stays off until you decide.",
+    causes: "A later step failed or was refused, the run timed out or was cancelled, or nobody answered its question.",
+    steps: [
+      step("See where the run stopped", "lightsout show <run>"),
+      step("Return the machine to service", "lightsout power on <machine>"),
+      step("Or keep it off", "lightsout power off <machine>"),
+    ],
+  },
   cordon: {
     meaning: "The Node is Ready, but still has a cordon from a Lightsout run that has ended.",
     causes: "Lightsout has no record of the pending cleanup, for example after its store was replaced.",

@@ -13,6 +13,7 @@ import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { consequenceOf } from "../provenance.ts";
 import { cancelChildren } from "./endings.ts";
+import { noteLeftOff } from "./left-off.ts";
 import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
 import { unregisterRun } from "./overlap.ts";
@@ -41,6 +42,7 @@ export async function epilogue(
     if (spec && isBuiltinThat(isRecovery, spec.on)) await endRound(runtime, name, entries);
     await runtime.claims.release(machine, name.run);
   }
+  await noteLeftOff(runtime, name, entries);
   if (spec?.skipIfRunning) await unregisterRun(runtime, spec, name);
   if (status === "cancelled") await cancelChildren(runtime, name, reason);
   if (status === "failed") await deadLetter(runtime, name, entries, reason ?? "failed");

@@ -5,6 +5,8 @@ import { wakeRequested } from "../../catalogue/scale.ts";
 import type { EventDefinition } from "../../define-event.ts";
 import { type Duration, isDuration } from "../../duration.ts";
 import { TerminalError } from "../../errors.ts";
+import type { Entry } from "../../journal.ts";
+import { isObject } from "../../json.ts";
 import type { RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
@@ -67,3 +69,19 @@ export function machineSteps(
   };
   return { restart: stepOf("restart"), powerOff: stepOf("powerOff"), powerOn: stepOf("powerOn"), wake: stepOf("wake") };
 }
+
+/** The run that such a step has started. Releases up to 0.5.0 did not record `machine`. */
+export type Child = { readonly run: string; readonly function: string; readonly machine?: string };
+
+/** How the name of the step ends that records the child. */
+export const requestSuffix = ": request";
+
+const isRequest = (entry: Entry): entry is Entry & { readonly is: "done"; readonly result: Child } =>
+  entry.is === "done" && entry.step.endsWith(requestSuffix) && isObject(entry.result);
+
+/** The children that a run has started. */
+export const childrenIn = (entries: readonly Entry[]): Child[] => entries.filter(isRequest).map(({ result }) => result);
+
+/** The steps with which a run has started a child, and their machines. */
+export const requestsIn = (entries: readonly Entry[]): { readonly step: string; readonly machine: string | undefined }[] =>
+  entries.filter(isRequest).map(({ result, step }) => ({ step: step.slice(0, -requestSuffix.length), machine: result.machine }));

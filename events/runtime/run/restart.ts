@@ -5,24 +5,20 @@ import { type Duration, milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError, TerminalError } from "../../errors.ts";
 import { type Entry, journalSubject, type RunStatus, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../journal.ts";
 import { hasActed, inheritedRuns, openObligations } from "../../journal-queries.ts";
-import { isObject } from "../../json.ts";
 import { elapsedSince } from "../../uptime.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { claimMachine } from "./claim.ts";
 import { emitEvent } from "./emit.ts";
-import { type MachineRequest, machineSteps } from "./machine-requests.ts";
+import { type Child, childrenIn, type MachineRequest, machineSteps, requestSuffix } from "./machine-requests.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { pauseOf, retryStore } from "./waits.ts";
 
-/** Releases up to 0.5.0 did not record `machine`. */
-type Child = { readonly run: string; readonly function: string; readonly machine?: string };
 type ChildEnd = { readonly status: RunStatus; readonly reason: string };
 type Finished = Extract<Entry, { is: "finished" }>;
 
 /** The end of any run wakes the wait, so this is only a fallback. */
 const recheckMs = 15_000;
-const requestSuffix = ": request";
 
 /** The id of the event that cancels a child run which could not start in time. */
 export const overdueId = (run: string): string => stableId("overdue", run);
@@ -46,11 +42,6 @@ export function childSteps(memory: StepMemory): ReturnType<typeof machineSteps> 
     return waitForChild(memory, name, requested, request);
   });
 }
-
-const childrenIn = (entries: readonly Entry[]): Child[] =>
-  entries.flatMap((entry) =>
-    entry.is === "done" && entry.step.endsWith(requestSuffix) && isObject(entry.result) ? (entry.result as Child) : [],
-  );
 
 async function startChild(context: RunContext, step: string, request: MachineRequest): Promise<Child> {
   const { journal, name, runtime } = context;

@@ -86,8 +86,7 @@ export const reasons = {
   "bmc-error": fault("elsewhere"),
   "bmc-unreachable": fault("elsewhere"),
   "bmc-disproved": fault({
-    what: "cannot be fenced: the BMC has reported Off while the machine ran, so it releases no volumes",
-    hands: "Check that the BMC belongs to this machine. Then restart the BMC or update its firmware, and run a drill",
+    what: "cannot be fenced after a power loss: the BMC has reported Off while the machine ran",
     afterMs: 0,
   }),
   // A BMC's identity is read only every ten minutes.
@@ -107,6 +106,7 @@ export const reasons = {
     hands: "Check whether that workload crashes machines",
   }),
   "late-lease": fault("elsewhere"),
+  "left-off": fault("elsewhere"),
   dependency: fault("elsewhere"),
   misconfigured: fault("elsewhere"),
   quarantined: fault("elsewhere"),
