@@ -31,7 +31,7 @@ export const nodeReady = defineEvent("node-ready", {
   key: (data) => data.machine,
 });
 
-/** A machine has returned after its recovery ended. `bootBefore`, `systemBefore` and `daemonSets` are what that run noted before. */
+/** A machine is back after the run `recovery`, a recovery, wake or restart, has ended. The other fields are what that run noted before. */
 export const nodeReturnedLate = defineEvent("node-returned-late", {
   schema: z.strictObject({
     machine,

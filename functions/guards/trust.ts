@@ -22,7 +22,7 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       const person = byOperator(intent);
       if (person !== undefined) return allow(`${why}, and ${person} requested it`);
       if (sleeps(intent) || wakes(intent)) return allow(`${why}, and its pool's scale section allows this`);
-      if (returnsLate(intent) || liftsTaint(intent)) return allow(`${why}, and it finishes a recovery that was allowed`);
+      if (returnsLate(intent) || liftsTaint(intent)) return allow(`${why}, and it finishes a run that was allowed`);
       // A run that was allowed to power the machine off may power it on again.
       if (!intent.first && !disrupts(intent)) return allow(`${why}, and the run is already in progress`);
       return ask(`Automatic actions on ${machine} need approval: its ${why}`);

@@ -1,9 +1,11 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
-import { onDeviceFailure, withTimeout } from "#events";
+import { compareIdentity, DeviceError, messageOf, onDeviceFailure, withTimeout } from "#events";
 import type { PublicTalos } from "../compat/public-ports.ts";
-import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth } from "../rules/talos-health.ts";
+import type { PublicPorts } from "../define.ts";
+import { otherAddresses } from "../rules/addresses.ts";
+import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth, talosFault } from "../rules/talos-health.ts";
 
 /** Talos does not answer for an etcd that is down, and the probe of a waiting run has five seconds in all. */
 const etcdTimeoutMs = 3000;
@@ -42,3 +44,44 @@ export async function readTalosHealth(talos: PublicTalos, role: Machine["role"],
 
 const withoutArgumentValues = (service: TalosService): TalosService =>
   service.message === undefined ? service : { ...service, message: hideArgumentValues(service.message) };
+
+/** Reads the health at any address of the machine. DHCP may have given it a new one, and its old address to another machine. */
+export async function readAnywhere(
+  machine: Machine,
+  node: NodeView | undefined,
+  all: PublicPorts["talos"],
+  signal: AbortSignal,
+): Promise<TalosHealth> {
+  const others = otherAddresses(machine, node) ?? [];
+  const readAt = async (address: string | undefined): Promise<TalosHealth> => {
+    const talos = all.of(machine.name, address);
+    const differs = others.length > 0 ? compareIdentity(machine, await talos.system(signal)).differs : undefined;
+    if (differs !== undefined) throw new Error(`the machine that answers has ${differs}`);
+    return await readTalosHealth(talos, machine.role, signal);
+  };
+  return await Promise.any([undefined, ...others].map(readAt)).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+}
+
+/** Whether Talos is back after a restart, and what was seen. */
+export type TalosVerdict = { readonly isBack: boolean; readonly seen: string };
+
+/** Judges whether Talos has reached the stage `running` and, on a control plane, has a healthy etcd member. */
+export async function judgeTalos(
+  name: string,
+  { cluster, inventory, talos }: Pick<PublicPorts, "inventory" | "cluster" | "talos">,
+  signal: AbortSignal,
+): Promise<TalosVerdict> {
+  // This throws while etcd has no quorum. That pauses the wait, so a control plane does not fail because others are down.
+  const node = await cluster.node(name, signal);
+  if (runsOtherOs(node)) return { isBack: true, seen: `not checked: the Node runs ${node?.osImage}` };
+  const machine = inventory.machine(name);
+  try {
+    const fault = talosFault(await readAnywhere(machine, node, talos, signal));
+    if (fault !== undefined) return { isBack: false, seen: fault };
+    return { isBack: true, seen: machine.role === "control-plane" ? "running, with a healthy etcd member" : "running" };
+  } catch (error) {
+    // An expired talosconfig says nothing about the machine, and must not keep every recovered machine cordoned.
+    if (error instanceof DeviceError && error.code === "LO_TALOS_AUTH") return { isBack: true, seen: `not checked: ${messageOf(error)}` };
+    return { isBack: false, seen: `Talos cannot be read: ${messageOf(error)}` };
+  }
+}

@@ -1,17 +1,32 @@
 // What the journal of an ended run says about the marks that it has left on its machine.
 import {
+  type ActVerb,
   builtinTypeOf,
   type Entry,
-  type EventStore,
+  type FunctionSpec,
+  isEventOf,
   isRecovery,
   type LedgerEntry,
   lastAct,
+  nodeReturnedLate,
   type Obligation,
   type Runs,
+  type RuntimeContext,
   readJournal,
 } from "#events";
 import type { NotedBefore } from "../probes/late-return.ts";
-import { agentsIn, bootIdIn, readySteps, systemIn } from "../rules/journals.ts";
+import type { TalosVerdict } from "../probes/talos-health.ts";
+import {
+  agentsIn,
+  bootIdIn,
+  clusterAnswersStep,
+  devicesStep,
+  noPodsStep,
+  quarantineStep,
+  readySteps,
+  systemIn,
+  talosFaultSuffix,
+} from "../rules/journals.ts";
 
 /** A run that has left a mark or a quarantine. */
 export interface EndedRun {
@@ -19,10 +34,12 @@ export interface EndedRun {
   readonly function: string;
   readonly noted: NotedBefore & { readonly daemonSets: string[] };
   readonly isRecovery: boolean;
+  /** Its function only stops, starts or restarts machines. */
+  readonly onlySwitches: boolean;
   /** It did more than cordon the machine. */
   readonly hasSwitched: boolean;
-  /** It gave up waiting for the machine. */
-  readonly isTimedOut: boolean;
+  /** What it gave up waiting for: the boot, a Ready Node with its GPUs, a running Talos, or the DaemonSets. */
+  readonly timedOutAt: "boot" | "gpus" | "talos" | "pods" | undefined;
   readonly hasFailedCheck: boolean;
   /** The reason of its quarantine. */
   readonly reason: string;
@@ -35,25 +52,61 @@ export function setBy({ left }: LedgerEntry, kind: Obligation["kind"]): string |
   return mark && (mark.run ?? left?.run);
 }
 
-const isReadyTimeout = (entry: Entry): boolean =>
-  entry.is === "done" && entry.timedOut === true && entry.step.endsWith(readySteps.returned);
+const restartVerbs: readonly ActVerb[] = [
+  ...(["power-on", "power-off", "force-off", "mains-off", "mains-on", "reset", "os-reboot", "os-shutdown"] as const),
+  ...(["cordon", "taint-out-of-service", "boot-once", "reset-controller", "service-restart", "approve-serving"] as const),
+];
 
-/** `undefined` if the run is no longer stored. */
-export async function readEndedRun(machine: string, id: string, runs: Runs, store: EventStore): Promise<EndedRun | "open" | undefined> {
+/** A function that may change the system, keeps GPU pods off for a repair, or only cordons for a check has a proof of its own. */
+const onlySwitches = ({ acts }: FunctionSpec): boolean =>
+  acts.every((verb) => restartVerbs.includes(verb)) && acts.some((verb) => verb !== "cordon");
+
+const bootWaits: readonly string[] = [...Object.values(readySteps), devicesStep, clusterAnswersStep];
+
+/** Some timeouts have no code, and others share `check-failed` with checks that have failed. So the last steps decide. */
+function timeoutOf(entries: readonly Entry[], { code, status }: Extract<Entry, { is: "finished" }>): EndedRun["timedOutAt"] {
+  if (code === "not-booted") return "boot";
+  const last = entries.findLast((entry) => entry.is === "done" && !entry.step.endsWith(quarantineStep));
+  if (status !== "failed" || last?.is !== "done") return undefined;
+  if (last.step.endsWith(noPodsStep) && last.result) return "pods";
+  if (last.step.endsWith(talosFaultSuffix) && (last.result as TalosVerdict | undefined)?.isBack === false) return "talos";
+  const isBootWait = (entry: Entry): boolean => entry.is === "done" && bootWaits.some((name) => entry.step.endsWith(name));
+  const wait = entries.findLast((entry) => entry.is === "intent" || isBootWait(entry));
+  if (code !== undefined || wait?.is !== "done" || !wait.timedOut) return undefined;
+  return wait.step.endsWith(devicesStep) ? "gpus" : "boot";
+}
+
+/** `undefined` if the run is no longer stored. An attempt of `late-return` stands for the run that it was to finish. */
+export async function readEndedRun(
+  machine: string,
+  id: string,
+  runs: Runs,
+  runtime: Pick<RuntimeContext, "specs" | "store">,
+): Promise<EndedRun | "open" | undefined> {
   const run = await runs.get(id, machine);
   if (!run) return undefined;
-  const { entries } = await readJournal(store, run.subject);
-  const end = entries.at(-1);
+  const { entries } = await readJournal(runtime.store, run.subject);
+  const [started, end] = [entries[0], entries.at(-1)];
   if (end?.is !== "finished") return "open";
-  return {
+  const ending = {
     run: run.run,
-    function: run.function,
-    noted: { machine, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries), daemonSets: Object.keys(agentsIn(entries)) },
-    isRecovery: isRecovery(builtinTypeOf(run.event)),
-    hasSwitched: lastAct(entries, (verb) => verb !== "cordon") !== undefined,
-    isTimedOut: end.code === "not-booted" || entries.some(isReadyTimeout),
+    timedOutAt: timeoutOf(entries, end),
     hasFailedCheck: end.code === "check-failed",
     reason: `${run.function} ended with status ${end.status}: ${end.reason}`,
     endedAt: end.at,
+  };
+  if (started?.is === "started" && isEventOf(nodeReturnedLate, started.event)) {
+    const first = await readEndedRun(machine, nodeReturnedLate.schema.parse(started.event.data).recovery, runs, runtime);
+    return typeof first === "object" ? { ...first, ...ending } : first;
+  }
+  const type = builtinTypeOf(run.event);
+  const spec = runtime.specs.find((one) => one.id === run.function);
+  return {
+    ...ending,
+    function: run.function,
+    noted: { machine, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries), daemonSets: Object.keys(agentsIn(entries)) },
+    isRecovery: isRecovery(type),
+    onlySwitches: isRecovery(type) || (spec !== undefined && onlySwitches(spec)),
+    hasSwitched: lastAct(entries, (verb) => verb !== "cordon") !== undefined,
   };
 }

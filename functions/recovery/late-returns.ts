@@ -15,15 +15,19 @@ import {
   resyncMs,
   stableId,
   withRest,
+  withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { isReporting, whyNotReturned } from "../probes/late-return.ts";
+import { createPodsProbe } from "../probes/takes-pods.ts";
+import { judgeTalos } from "../probes/talos-health.ts";
 import { heldByNode, holdText } from "../rules/holds.ts";
 import { type EndedRun, readEndedRun, setBy } from "./ended-runs.ts";
 
 const atOnce = 16;
+const talosReadMs = 20_000;
 
 /** The pause after each attempt that has left the machine out of service. The last one repeats. */
 const pausesMs = [minuteMs, 5 * minuteMs, 30 * minuteMs, 120 * minuteMs, 720 * minuteMs];
@@ -36,8 +40,12 @@ function leftBy(entry: LedgerEntry): string | undefined {
 }
 
 /** Whether the machine's return finishes this run's work. It ends only a quarantine for a timeout: any other needs a person. */
-const awaitsReturn = ({ hasFailedCheck, isRecovery, isTimedOut }: EndedRun, { quarantine }: LedgerEntry): boolean =>
-  isRecovery && !hasFailedCheck && (isTimedOut || !quarantine);
+const awaitsReturn = ({ hasFailedCheck, isRecovery, onlySwitches, timedOutAt }: EndedRun, { quarantine }: LedgerEntry): boolean =>
+  timedOutAt ? onlySwitches : isRecovery && !hasFailedCheck && !quarantine;
+
+/** The request to be on that was only partly completed. Its run may have left neither a mark nor a quarantine. */
+const unfinishedOrder = ({ event, partly, quarantine, want }: LedgerEntry): string | undefined =>
+  want === "on" && partly !== undefined && !quarantine ? event : undefined;
 
 /** Whether the boot that was proven off reports again. A Ready condition from before the timeout may only be stale. */
 function hasOutlivedFence({ endedAt, noted }: EndedRun, node: NodeView | undefined): boolean {
@@ -45,9 +53,20 @@ function hasOutlivedFence({ endedAt, noted }: EndedRun, node: NodeView | undefin
   return node.readySince === undefined || Date.parse(node.readySince) > endedAt;
 }
 
-/** A machine that a recovery has only cordoned may return in the same boot. */
-const expectedOf = ({ hasSwitched, isTimedOut, noted }: EndedRun, node: NodeView): EndedRun["noted"] =>
-  hasSwitched || isTimedOut || node.outOfService ? noted : { ...noted, bootBefore: null };
+/** A machine that a run has not switched may return in the same boot, and one that was Ready has shown its new boot already. */
+function expectedOf({ hasSwitched, isRecovery, noted, timedOutAt }: EndedRun, node: NodeView): EndedRun["noted"] {
+  const wasReady = timedOutAt === "talos" || timedOutAt === "pods";
+  const needsBoot = !wasReady && (hasSwitched || (isRecovery && timedOutAt !== undefined));
+  return needsBoot || node.outOfService ? noted : { ...noted, bootBefore: null };
+}
+
+/** Whether the machine still lacks what the run gave up waiting for after its boot. An attempt would only time out again. */
+async function isStillLate({ noted: { daemonSets, machine }, timedOutAt }: EndedRun, ports: Ports, signal: AbortSignal): Promise<boolean> {
+  if (timedOutAt === "gpus") return !isServing(machine, await nodeWithGpus(machine, ports, signal), ports);
+  if (timedOutAt === "talos") return !(await judgeTalos(machine, ports, withTimeout(signal, talosReadMs))).isBack;
+  if (timedOutAt !== "pods") return false;
+  return (await createPodsProbe(machine, Object.fromEntries(daemonSets.map((name) => [name, null])), ports, 0)(signal)) !== null;
+}
 
 const isAttempt = ({ event }: RunSummary): boolean => builtinTypeOf(event) === nodeReturnedLate.type;
 
@@ -59,35 +78,53 @@ function needsPerson(run: RunSummary): boolean {
 }
 
 /**
- * Removes what ended runs have left on machines that are back. It starts `late-return` for the marks of a recovery, and `untaint` for a
- * machine that has booted but must stay cordoned. Meanwhile it keeps the reason of a quarantine current, so that no view calls such a
+ * Removes what ended runs have left on machines that are back. It starts `late-return` after a recovery, wake or restart, and `untaint`
+ * for a machine that has booted but must stay cordoned. Meanwhile it keeps the reason of a quarantine current, so that no view calls such a
  * machine silent.
  */
 export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports: Ports): Controller {
-  const { bus, claims, clock, ledger, picture, settings, site, store } = runtime;
+  const { bus, claims, clock, ledger, picture, settings, site } = runtime;
   const { cluster, inventory } = ports;
   /** By run. The journal of a finished run is read once. */
   const known = new Map<string, EndedRun | "open" | undefined>();
+  /** The runs of unfinished requests, by event. */
+  const orders = new Map<string, string | undefined>();
   /** The boot for which the taint of a run was last to be removed. */
   const untainted = new WeakMap<EndedRun, string>();
 
   const ended = async (machine: string, run: string | undefined): Promise<EndedRun | undefined> => {
     if (run === undefined) return undefined;
-    if (!known.has(run) || known.get(run) === "open") known.set(run, await readEndedRun(machine, run, runs, store));
+    if (!known.has(run) || known.get(run) === "open") known.set(run, await readEndedRun(machine, run, runs, runtime));
     const found = known.get(run);
     return found === "open" ? undefined : found;
   };
+  /** The run whose work the machine's return would finish. */
+  const unfinishedRun = async (entry: LedgerEntry): Promise<EndedRun | undefined> => {
+    const { machine, since = "" } = entry;
+    const order = unfinishedOrder(entry);
+    if (order !== undefined && !orders.has(order)) {
+      const recent = await runs.since(Date.parse(since) - maxClockSkewMs, machine);
+      orders.set(
+        order,
+        recent.find((run) => run.event.id === order && runtime.specs.some(({ aim, id }) => id === run.function && aim))?.run,
+      );
+    }
+    const candidates = [await ended(machine, leftBy(entry)), await ended(machine, order && orders.get(order))];
+    return candidates.find((run) => run && awaitsReturn(run, entry));
+  };
   const isObserved = async (machine: string): Promise<boolean> => (await trustNow(machine, settings, inventory)).set === "observe";
 
-  /** Why the machine is out of service for more than its recovery. */
-  const otherCause = async (entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
-    const { machine, oldEtcd, want } = entry;
-    if (want === "off" || oldEtcd) return "it is meant to be off";
+  /** Why the machine is out of service for more than this run. */
+  const otherCause = async (run: EndedRun, entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
+    const { asleep, machine, oldEtcd, want } = entry;
+    // A machine counts as asleep until its wake is verified.
+    if ((want === "off" && !asleep) || oldEtcd) return "it is meant to be off";
     if (setBy(entry, "half-installed")) return "it is only partly installed";
     const flash = await ports.restrictions.flashes.of(machine);
     if (setBy(entry, "pending-upgrade") ?? flash?.running ?? flash?.boot) return "it has an unfinished update";
     const cordoning = await ended(machine, setBy(entry, "cordon"));
-    if (cordoning && !cordoning.isRecovery) return `${cordoning.function} has cordoned it`;
+    // Whoever requests a start or a restart wants the machine in service. Nobody has requested a recovery.
+    if (cordoning && !(run.isRecovery ? cordoning.isRecovery : cordoning.onlySwitches)) return `${cordoning.function} has cordoned it`;
     const hold = await settings.holdOn(inventory.machine(machine), clock.now());
     return hold ? `it is ${holdText(hold)}` : heldByNode(node, clock.now());
   };
@@ -95,7 +132,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
   const obstacle = async (recovery: EndedRun, entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
     const { machine } = entry;
     const expected = expectedOf(recovery, node);
-    const why = (await otherCause(entry, node)) ?? (await whyNotReturned(expected, node, ports));
+    const why = (await otherCause(recovery, entry, node)) ?? (await whyNotReturned(expected, node, ports));
     if (why !== undefined) return why;
     if (await isObserved(machine)) return "its trust is observe";
     if (node.outOfService) return undefined;
@@ -115,7 +152,10 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     if (attempts.some(({ status }) => status !== "finished")) return undefined;
     const [last] = attempts;
     const pauseMs = pausesMs[Math.min(attempts.length, pausesMs.length) - 1] ?? 0;
-    const blocking = later.find(needsPerson) ?? (last && clock.now() < Date.parse(last.updatedAt) + pauseMs ? last : undefined);
+    const isLateAgain = last !== undefined && (await ended(machine, last.run))?.timedOutAt !== undefined;
+    // An attempt that has only timed out has found no fault, and neither have those before it.
+    const faulty = later.find((run) => needsPerson(run) && (!isAttempt(run) || (run === last && !isLateAgain)));
+    const blocking = faulty ?? (last && clock.now() < Date.parse(last.updatedAt) + pauseMs ? last : undefined);
     if (blocking) return `${blocking.function} did not return it to service (${blocking.reason})`;
     const holder = await claims.holder(machine);
     if (holder) return `${holder.function} is working on it`;
@@ -136,20 +176,28 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     untainted.set(fencing, node.bootID);
   };
 
+  /** The runs that the entry names. */
+  const runsOf = (entry: LedgerEntry): (string | undefined)[] => [
+    leftBy(entry),
+    setBy(entry, "cordon"),
+    setBy(entry, "out-of-service-taint"),
+    orders.get(unfinishedOrder(entry) ?? ""),
+  ];
+
   /** Returns whether something is left that a change of the Node can end. */
-  const check = async (entry: LedgerEntry, node: NodeView | undefined): Promise<boolean> => {
+  const check = async (entry: LedgerEntry, node: NodeView | undefined, signal: AbortSignal): Promise<boolean> => {
     const { machine, quarantine } = entry;
-    const run = await ended(machine, leftBy(entry));
-    if (!run || !awaitsReturn(run, entry)) {
+    const run = await unfinishedRun(entry);
+    if (!run) {
       if (isReporting(node)) await removeTaint(entry, node);
-      return setBy(entry, "out-of-service-taint") !== undefined || known.get(leftBy(entry) ?? "") === "open";
+      return setBy(entry, "out-of-service-taint") !== undefined || runsOf(entry).some((id) => known.get(id ?? "") === "open");
     }
     let { reason } = run;
-    if (isReporting(node)) {
+    if (isReporting(node) && !(await isStillLate(run, ports, signal))) {
       const blocked = await obstacle(run, entry, node);
       if (blocked !== undefined) await removeTaint(entry, node);
       const why = blocked ?? (await attempt(run, expectedOf(run, node)));
-      reason = `it is back after its recovery timed out, ${why === undefined ? "and is being verified" : `but ${why}`}`;
+      reason = `it is back after its ${run.isRecovery ? "recovery" : `${run.function} run`} timed out, ${why === undefined ? "and is being verified" : `but ${why}`}`;
     }
     if (!quarantine || reason === quarantine.reason) return true;
     if (hasOutlivedFence(run, node)) await ports.history.evidence.disprove(machine);
@@ -164,19 +212,23 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
       task: "return late machines to service",
       runsOn: "leader",
       everyMs: 30_000,
-      async reconcile({ each }): Promise<number | undefined> {
+      async reconcile({ each, signal }): Promise<number | undefined> {
         const seen = cluster.seen();
         if (!seen?.reachable) return undefined;
         const entries = [...(await picture.records<LedgerEntry>("ledger")).values()]
           .map(({ value }) => value)
-          .filter((entry) => (leftBy(entry) ?? setBy(entry, "out-of-service-taint")) && inventory.has(entry.machine));
-        const named = new Set(entries.flatMap((entry) => [leftBy(entry), setBy(entry, "cordon"), setBy(entry, "out-of-service-taint")]));
+          .filter(
+            (entry) => (leftBy(entry) ?? setBy(entry, "out-of-service-taint") ?? unfinishedOrder(entry)) && inventory.has(entry.machine),
+          );
+        const named = new Set(entries.flatMap(runsOf));
+        const ordered = new Set(entries.map(unfinishedOrder));
+        for (const order of orders.keys()) if (!ordered.has(order)) orders.delete(order);
         for (const run of known.keys()) if (!named.has(run)) known.delete(run);
         if (entries.length === 0) return resyncMs;
         const nodes = cluster.index?.()?.byMachine ?? new Map(seen.nodes.map((node) => [node.machine, node]));
         let settled = 0;
         await each(entries, atOnce, async (entry) => {
-          if (!(await check(entry, nodes.get(entry.machine)))) settled += 1;
+          if (!(await check(entry, nodes.get(entry.machine), signal))) settled += 1;
         });
         return settled === entries.length ? resyncMs : undefined;
       },

@@ -45,7 +45,7 @@ export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">)
 export const isAutomatic = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.recovery || (isUnattended(intent) && (recovers(intent) || isBuiltinThat(isRepair, intent.function.on)));
 
-/** Whether the function finishes a recovery that has ended. A site's function that may do more on this event does not count. */
+/** Whether the function finishes a run whose machine is late. A site's function that may do more on this event does not count. */
 export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
   on === nodeReturnedLate && acts.every((verb) => verb === "settle-node");
 

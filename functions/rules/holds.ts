@@ -99,6 +99,7 @@ export function judgeLedger(
   if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before))
     return refuse(`${personText(by)} requested power ${want} (${why})`);
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no operator has requested a power state");
+  if (returnsLate(intent) && entry.asleep && quarantine) return allow("it finishes a wake that timed out");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${personText(by)} requested power off (${why})`);
   if (entry.asleep && want === "off" && aim === "on") return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");

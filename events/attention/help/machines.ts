@@ -53,6 +53,7 @@ export const machineHelp = {
       step("End the quarantine", "lightsout release <machine>"),
       step("If the machine is still off or cordoned, return it to service", "lightsout power on <machine>"),
     ],
+    notes: ["If a recovery, wake or restart has only timed out, Lightsout ends the quarantine when the machine is back and verified."],
   },
   "false-proof": {
     meaning: "The machine kept running while its BMC reported Off. Its volumes were released, so they may have had two writers.",

@@ -61,4 +61,47 @@ test("a machine that returns late needs its DaemonSets too", async () => {
   box.isolate(false);
   await rig.until("its check fails", async () => (await quarantine())?.failedCheck);
   expect([box.node.unschedulable, box.node.taintedAt]).toEqual([true, undefined]);
+  box.pods = [agent];
+  await rig.clock.sleep(3 * minutes);
+  expect([serves(box), await quarantine()]).toEqual([true, undefined]);
+});
+
+test.each(Object.entries(restarts))("after %s, a machine whose DaemonSet is ready too late is released", async (_, restart) => {
+  const { box, quarantine, rig } = await start(["late-returns"]);
+  await rig.ports.cluster.watch(() => undefined);
+  const boot = box.kernel();
+  const run = await restart(rig, box);
+  await rig.until("it starts again", () => box.power() === "on" && box.kernel() !== boot);
+  box.pods = [broken];
+  await rig.ended(run);
+  await rig.clock.sleep(2 * minutes);
+  expect([(await quarantine())?.run, (await rig.runsOf(machine)).at(-1)?.run]).toEqual([run, run]);
+  // This rig has no watcher that ends an incident.
+  await rig.runtime.incidents.close(machine, rig.clock.now());
+  box.pods = [agent];
+  await rig.clock.sleep(2 * minutes);
+  expect([serves(box), await quarantine()]).toEqual([true, undefined]);
+});
+
+test.each([
+  ["on no Node any more", "ok", []],
+  ["only on other Nodes", "failed", [agent]],
+])("a recovery after which a DaemonSet has pods %s ends %s", async (_, status, elsewhere) => {
+  const { box, rig } = await start();
+  const run = await lost(rig);
+  await rig.until("it is off", () => box.did.off);
+  box.pods = [];
+  rig.world.machine("gpu-01").pods = elsewhere;
+  expect([await rig.ended(run), serves(box)]).toEqual([status, status === "ok"]);
+});
+
+test("a DaemonSet that runs only on this machine gets time to create its pod", async () => {
+  const { box, rig } = await start();
+  const run = await lost(rig);
+  await rig.until("it is off", () => box.did.off);
+  box.pods = [];
+  await rig.until("it is Ready", () => box.did.untaint && box.isReady());
+  await rig.clock.sleep(minutes / 2);
+  box.pods = [broken];
+  expect(await rig.ended(run)).toBe("failed");
 });

@@ -151,16 +151,6 @@ test("a machine that is lost again is no longer described as back", async () => 
   expect(await reason()).toBe(before);
 });
 
-test("the quarantine of another kind of run stays", async () => {
-  const { attempts, box, plugIn, reason, rig } = await start();
-  const run = await rig.say("power-cycle", { machine, hard: true });
-  await rig.until("it is off", () => box.did.off);
-  box.isolate();
-  expect(await rig.ended(run)).toBe("failed");
-  await plugIn();
-  expect([await attempts(), await reason()]).toEqual([[], expect.stringContaining("power-cycle ended with status failed")]);
-});
-
 test.each(["cordon", "taint"] as const)("a machine that returns after its recovery was cancelled at its %s serves again", async (mark) => {
   const { box, plugIn, rig } = await start();
   box.host.volumesStuck = true;

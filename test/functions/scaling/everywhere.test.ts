@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import { createLedger, createMemoryStore, createRuns, createWorker, type EventStore, type FunctionSpec, type GuardSources } from "#events";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createScaleRecords } from "#functions/fleet/records.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import lateReturn from "#functions/late-return.ts";
 import scaleUp from "#functions/scale-up.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import sleep from "#functions/sleep.ts";
@@ -22,7 +24,8 @@ function partsOf(world: FakeWorld, store: EventStore, clock: FakeClock) {
     functionOf: () => ({ id: "wake" }),
     now: () => clock.now(),
   });
-  const ports = { ...world.ports, childRuns, capacity: { ...world.ports.capacity } };
+  const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
+  const ports = { ...world.ports, childRuns, restrictions, capacity: { ...world.ports.capacity } };
   const guards = ({ runtime }: Pick<GuardSources, "runtime">) => {
     const sources = { runtime, ports, stopFile: () => undefined };
     Object.assign(ports.capacity, createCapacity(sources, { needsDrills: false }));
@@ -53,12 +56,14 @@ async function createScene(clock: FakeClock, asleep: readonly string[]) {
 interface Story {
   readonly spec: FunctionSpec;
   readonly data: unknown;
+  /** Where the worker is hit. Default: at every point. */
+  readonly at?: RegExp;
   readonly asleep?: readonly string[];
-  readonly prepare?: (world: FakeWorld) => void;
+  readonly prepare?: (world: FakeWorld, store: EventStore, clock: FakeClock) => unknown;
 }
 
 /** Hits the worker at every point, and returns how each history has left the site. */
-async function everywhere({ asleep = [], data, prepare, spec }: Story, device: keyof typeof devices, how: "crash" | "stop") {
+async function everywhere({ asleep = [], at, data, prepare, spec }: Story, device: keyof typeof devices, how: "crash" | "stop") {
   let scene: Awaited<ReturnType<typeof createScene>>;
   let parts: ReturnType<typeof partsOf>;
   const histories = await crashEverywhere(
@@ -67,7 +72,7 @@ async function everywhere({ asleep = [], data, prepare, spec }: Story, device: k
       async store(clock) {
         scene = await createScene(clock, asleep);
         for (const { bmc } of scene.world.machines()) Object.assign(bmc, devices[device]);
-        prepare?.(scene.world);
+        await prepare?.(scene.world, scene.store, clock);
         return scene.store;
       },
       world: () => scene,
@@ -80,7 +85,7 @@ async function everywhere({ asleep = [], data, prepare, spec }: Story, device: k
       data,
     },
     ({ world }) => expect(world.world.violations()).toEqual([]),
-    { how, at: notTheSameLookAgain(1, /after .*append|put/) },
+    { how, at: at ? ({ label }) => at.test(label) : notTheSameLookAgain(1, /after .*append|put/) },
   );
   expect(histories.length).toBeGreaterThan(20);
   return Array.fromAsync(histories, async ({ hit, reason, status, world: { store, world } }) => {
@@ -142,4 +147,18 @@ test.each(["crash", "stop"] as const)("a sleep that a late pod calls off, %s at 
 test.each(["crash", "stop"] as const)("scale-up, %s at every point: one of two sleepers is woken", async (how) => {
   for (const end of await everywhere({ spec: scaleUp, data: { pool: "workers", add: 1 }, asleep: [machine, "gpu-2"] }, "honest", how))
     expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 1 });
+});
+
+test("late-return, crash after every write: a sleeper whose wake has timed out serves", async () => {
+  const prepare = async (world: FakeWorld, store: EventStore, clock: FakeClock) => {
+    const { sleep: saved } = await createScaleRecords(store).learned(machine);
+    await world.ports.scheduling.restoreNode(machine, saved.node);
+    world.machine(machine).press("on");
+    await clock.sleep(10_000);
+    const quarantine = { run: "earlier", reason: "timed out", since: "2026-01-01T00:00:00Z" };
+    await createLedger(store).change(machine, (entry) => ({ ...entry, quarantine }));
+  };
+  const data = { machine, recovery: "earlier", bootBefore: "earlier", systemBefore: null };
+  for (const end of await everywhere({ spec: lateReturn, at: /^after .*(append|put)/, data, prepare, asleep: [machine] }, "honest", "crash"))
+    expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 0 });
 });

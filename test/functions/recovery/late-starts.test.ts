@@ -1,0 +1,126 @@
+import { expect, test } from "vitest";
+import { builtinFunctions } from "#config/wire/functions.ts";
+import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
+import { serves } from "../mains-site.ts";
+import { startRig } from "../rig.ts";
+import { startAsleep } from "../scaling/site.ts";
+
+const machine = "w-01";
+const minutes = 60_000;
+const rebootLabel = "nke.nvidia.com/reboot";
+const lateMs = 20 * minutes;
+const nicStuck = defineFunction({ id: "nic-stuck", apiVersion: 2, on: defineMachineEvent("nic-stuck") }, async ({ step }) => {
+  await step.restart("restart", machine);
+});
+
+async function start(watch = ["recovery"], facts = {}) {
+  const machines = [{ name: machine, ...facts }, "w-02"];
+  const functions = [...builtinFunctions, nicStuck];
+  const rig = await startRig({ machines, functions, policy: { rebootLabel }, watch: ["late-returns", "attention", ...watch] });
+  if (watch.length === 0) await rig.ports.cluster.watch(() => undefined);
+  await rig.clock.sleep(minutes);
+  const box = rig.world.machine(machine);
+  const problems = async () => (await rig.runtime.attention.all()).filter(({ severity }) => severity !== "news");
+  const hasFailed = async () => (await rig.runsOf(machine)).some(({ outcome }) => outcome?.status === "failed");
+  return {
+    ...{ rig, box, problems },
+    say: (type, data = {}) => rig.say(type, { machine, ...data }),
+    quarantine: async () => (await rig.runtime.ledger.of(machine)).quarantine,
+    async comesLate(meanwhile = () => undefined) {
+      await rig.until("its run times out", hasFailed, 120 * minutes);
+      await meanwhile();
+      await rig.until("it is Ready", () => box.isReady());
+      await rig.clock.sleep(4 * minutes);
+    },
+  };
+}
+
+const starts = {
+  "a power cycle": ({ say }) => say("power-cycle"),
+  "a reboot": ({ say }) => say("machine-reboot-requested"),
+  "a function's restart": ({ rig }) => rig.say("nic-stuck", { machine }, { origin: "external" }),
+  "a drill": async ({ rig, say }) => rig.answer(await say("drill-requested"), true),
+  async "a power-on after a power-off"({ rig, say }) {
+    await rig.ended(await say("power-off-requested"));
+    await say("power-on-requested");
+  },
+};
+
+test.for(Object.entries(starts))("a machine that comes late from %s serves, and nothing stays listed", async ([, begin]) => {
+  const site = await start();
+  site.box.host.bootMs = lateMs;
+  await begin(site);
+  await site.comesLate();
+  const { did } = site.box;
+  expect([serves(site.box), await site.quarantine(), await site.problems(), did.on + did.reboot]).toEqual([true, undefined, [], 1]);
+});
+
+test.for(["off", "on"])("a power-on that leaves no mark is completed when its machine reports (it was %s)", async (power) => {
+  const { box, comesLate, problems, rig, say } = await start([]);
+  box.isolate();
+  if (power === "off") box.press("off");
+  await rig.clock.sleep(minutes);
+  await say("power-on-requested");
+  await comesLate(() => box.isolate(false));
+  expect([await problems(), box.did.on]).toEqual([[], power === "off" ? 1 : 0]);
+});
+
+test("a machine that comes late from NVSentinel's reboot serves, and loses the label", async () => {
+  const { box, comesLate, quarantine } = await start(["recovery", "gpus", "repair"], { gpus: 1 });
+  box.host.bootMs = lateMs;
+  box.node.labels[rebootLabel] = "true";
+  await comesLate();
+  expect([serves(box), await quarantine(), box.node.labels, box.did.reboot]).toEqual([true, undefined, {}, 1]);
+});
+
+test("a machine that comes late from a repair serves", async () => {
+  const { box, comesLate, quarantine } = await start(["recovery", "diagnosis", "repair"], { repair: "power-cycle" });
+  box.host.bootMs = lateMs;
+  box.sickness.begin("hung-runtime");
+  await comesLate();
+  expect([serves(box), await quarantine()]).toEqual([true, undefined]);
+});
+
+test("a machine that comes late from an upgrade needs an operator, and is not called silent", async () => {
+  const { box, comesLate, problems, rig, say } = await start();
+  box.host.bootMs = 60 * minutes;
+  await rig.answer(await say("upgrade-requested", { version: "v1.13.10" }), false);
+  await comesLate();
+  expect([box.node.unschedulable, await problems()]).toMatchObject([true, [{ kind: "quarantine" }]]);
+  expect(JSON.stringify(await problems())).not.toContain("not responding");
+  expect((await rig.runsOf(machine)).map((run) => run.function)).not.toContain("late-return");
+});
+
+test("a machine that is powered off on request before it is back stays cordoned", async () => {
+  const { box, comesLate, quarantine, rig, say } = await start();
+  box.host.bootMs = lateMs;
+  await say("power-cycle");
+  await comesLate(() => rig.runtime.ledger.change(machine, (entry) => ({ ...entry, want: "off" })));
+  expect([box.node.unschedulable, (await quarantine())?.reason]).toEqual([true, expect.stringContaining("it is meant to be off")]);
+});
+
+async function wakingLate() {
+  const site = await startAsleep({ machines: [{ name: machine, gpus: 1 }] });
+  const box = site.world.machine(machine);
+  box.host.bootMs = lateMs;
+  site.world.workloads.set("render", { replicas: 1, gpus: 1 });
+  await site.until("it is quarantined", async () => (await site.runtime.ledger.of(machine)).quarantine);
+  return { site, box };
+}
+
+test("a machine that wakes late gets the pod that it was woken for", async () => {
+  const { box, site } = await wakingLate();
+  await site.until("it is Ready", () => box.isReady());
+  await site.clock.sleep(3 * minutes);
+  const { entry, learned } = await site.ports.capacity.of(machine);
+  expect([site.world.workloads.running("render"), await site.attention()]).toEqual([[machine], []]);
+  expect([entry.asleep, learned.sleep, box.did.on]).toEqual([undefined, undefined, 1]);
+});
+
+test("a machine that wakes late with another version of Talos stays quarantined", async () => {
+  const { box, site } = await wakingLate();
+  await site.until("it is Ready", () => box.isReady());
+  box.system.running = { ...box.system.running, version: "v1.14.0" };
+  await site.clock.sleep(3 * minutes);
+  expect([box.node.unschedulable, await site.attention()]).toEqual([true, expect.arrayContaining([expect.stringContaining("instead of")])]);
+});
