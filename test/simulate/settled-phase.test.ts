@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
+import { defineFunction, nodeLost } from "#functions/mod.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { lasting } from "./exception-histories.ts";
 import { happening } from "./kept.ts";
 import { failedTogether } from "./mass-failures.ts";
 import { hasty, instead, without, withUnknownGuard } from "./sabotage.ts";
 import { wholeHistoryOf } from "./seeds.ts";
+import { healthyMachinesServe, nothingOutlastsItsReason } from "./settled-leftovers.ts";
 import { matchesWhenSettled, reloadDelaysNothing, sumSettled, unprotectedIsListed } from "./settled-phase.ts";
 import { firstWithSettledPhase } from "./settled-seeds.ts";
 import { withSilentPeers } from "./silent-peers.ts";
@@ -15,7 +17,11 @@ const day = 86_400;
 const settling = (phase, site = {}) =>
   lasting(2, [], { machines: 6, timing: true, settled: { happenings: [], machine: "worker-1", ...phase }, ...site });
 
+/** A machine whose cable is out during a power cycle, for longer than a boot may take. */
+const comingLate = settling({ happenings: [happening(0, "cycle --hard", "worker-2"), happening(15, "is cut off", "worker-2", 1500)] });
+
 test.for([
+  ["a worker beside one that came late from a power cycle", comingLate],
   ["a worker beside an unanswered question", settling({ happenings: [happening(0, "loses power", "worker-2", day)] })],
   ["the only control plane", settling({ machine: "cp-1" }, { oneControlPlane: true, quorumLoss: true })],
 ])("the settled phase predicts the recovery of %s", async ([, history]) => {
@@ -25,12 +31,25 @@ test.for([
 });
 
 const unlisted = { state: "blocked", code: "budget", class: "fault", machines: ["worker-2"] };
+const outdated = { id: "lost/worker-2", kind: "lost", severity: "urgent", machines: ["worker-2"], what: "worker-2 is not responding" };
+const withoutLateReturns = { functions: (functions) => functions.filter(({ id }) => id !== "late-return") };
+const everAsking = defineFunction({ id: "asks", apiVersion: 2, on: nodeLost, timeout: "2d" }, async ({ step }) => {
+  await step.approve("ask", { ask: "Power-cycle it?", plan: {}, within: "24h" });
+});
 const longWindow = (config) => ({ ...config, guards: { ...config.guards, storm: { ...config.guards.storm, window: "24h" } } });
 
 test.for([
   ["does not recover as predicted", matchesWhenSettled, withUnknownGuard, settling({})],
   ["does not recover during reloads", reloadDelaysNothing, withUnknownGuard, settling({ reloads: true })],
   ["lists no unprotected machine", unprotectedIsListed, { status: (status) => ({ ...status, unprotected: [unlisted] }) }, settling({})],
+  ["keeps a problem", nothingOutlastsItsReason, { status: (status) => ({ ...status, problems: [outdated] }) }, settling({})],
+  [
+    "keeps a question",
+    nothingOutlastsItsReason,
+    { functions: (functions) => [...functions, everAsking] },
+    settling({ happenings: [happening(0, "hangs", "worker-2")] }),
+  ],
+  ["keeps a late machine quarantined", healthyMachinesServe, withoutLateReturns, comingLate],
   [
     "takes failures an hour apart for a mass failure",
     failedTogether,

@@ -9,6 +9,7 @@ import { happening } from "./kept.ts";
 import { askingNow, describeMismatch, outcomeOf, quietMs, readinessIn, serves, statusNow, verdictOf } from "./predictions.ts";
 import type { Scene } from "./scene.ts";
 import { answerWhatIsAsked, repair } from "./settle.ts";
+import { findOutlasted, findOutOfService, healthyMachinesServe, nothingOutlastsItsReason } from "./settled-leftovers.ts";
 import type { Story } from "./story.ts";
 
 export const matchesWhenSettled = "in a settled site, the outcome of a hang matches the readiness before it";
@@ -150,10 +151,16 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
   }
   if (!(await waitForCalm(stage))) return undefined;
 
+  // Without the API, Lightsout cannot see that a machine is back.
+  const status = scene.world.api.reachable ? await statusNow(scene) : undefined;
+  if (status) {
+    wrong(nothingOutlastsItsReason, await findOutlasted(status, scene));
+    wrong(healthyMachinesServe, await findOutOfService(scene));
+  }
+
   const all = candidates(scene);
   const box = all.find(({ name }) => name >= phase.machine) ?? all[0];
   if (!box || !scene.world.api.reachable) return { predicted: "none", matches: true };
-  const status = await statusNow(scene);
   const readiness = status && readinessIn(status, box.name);
   if (!readiness || readiness.state === "unknown") {
     wrong(matchesWhenSettled, `${box.name} has no prediction: ${readiness?.reason ?? "no instance answered"}`);
