@@ -159,6 +159,10 @@ test("late-return, crash after every write: a sleeper whose wake has timed out s
     await createLedger(store).change(machine, (entry) => ({ ...entry, quarantine }));
   };
   const data = { machine, recovery: "earlier", bootBefore: "earlier", systemBefore: null };
-  for (const end of await everywhere({ spec: lateReturn, at: /^after .*(append|put)/, data, prepare, asleep: [machine] }, "honest", "crash"))
+  for (const end of await everywhere(
+    { spec: lateReturn, at: /^after .*(append|put)/, data, prepare, asleep: [machine] },
+    "honest",
+    "crash",
+  ))
     expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 0 });
 });
