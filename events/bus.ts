@@ -106,7 +106,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     learn<Data>(definition: EventDefinition<string, Data>) {
       const given = definition as unknown as EventDefinition;
       const found = known.get(given.type);
-      if (!found) {
+      // A site's code may pass a name in place of an event. That gets a warning, and must not enter the lists of events.
+      if (!found && typeof given.type === "string") {
         known.set(given.type, given);
         list.push(given);
       }

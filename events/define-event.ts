@@ -56,6 +56,23 @@ export interface RemoteEvent {
 /** Publishes every definition that `defineEvent` creates, so that a site's events are known before a run waits for them. */
 export const definedEvents: Channel = channel("lightsout:event-defined");
 
+/** The call that has defined an event. Its arguments are checked later, and only if a site's function uses the event. */
+export interface DeclaringCall {
+  readonly name: "defineEvent" | "defineMachineEvent" | "defineSchedule" | "defineCommand";
+  readonly args: readonly unknown[];
+  /** Its stack has the caller's line. */
+  readonly trace: Error;
+}
+
+/** The call behind each definition. */
+export const declaringCalls: WeakMap<object, DeclaringCall> = new WeakMap();
+
+/** Notes the call that has created a definition, and returns the definition. */
+export function declaredBy<Definition extends object>(name: DeclaringCall["name"], args: readonly unknown[], made: Definition): Definition {
+  declaringCalls.set(made, { name, args, trace: new Error() });
+  return made;
+}
+
 /** A chat command that a site's function offers. */
 export interface ChatCommand {
   readonly name: string;
@@ -112,7 +129,7 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     intends,
   };
   definedEvents.publish(definition);
-  return definition;
+  return declaredBy("defineEvent", [type, details], definition);
 }
 
 /** A CloudEvents 1.0 envelope as Lightsout stores it. `lsversion` is the schema version of `data` (an extension attribute). */

@@ -41,7 +41,7 @@ export type {
   RemoteEvent,
   StoredCloudEvent,
 } from "./define-event.ts";
-export { defineEvent, stableId } from "./define-event.ts";
+export { type DeclaringCall, declaringCalls, defineEvent, stableId } from "./define-event.ts";
 export type { Duration } from "./duration.ts";
 export {
   dayMs,
@@ -76,6 +76,15 @@ export { maxEventDepth, whyTooDeep } from "./event-limits.ts";
 export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
 export { saveTimers } from "./expiry-keeper.ts";
 export { type FleetPicture, recordsIn } from "./fleet-picture.ts";
+export {
+  distinctWarnings,
+  loadWarnings,
+  type RunWarnings,
+  runWarningsRecord,
+  warningKey,
+  warningLine,
+  warningsOfFunction,
+} from "./function-warnings.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
@@ -195,7 +204,9 @@ export type {
   Approvals,
   Contender,
   FunctionSpec,
+  FunctionWarning,
   Guard,
+  HandlerChecks,
   HandlerContext,
   IfInterrupted,
   InterruptedRun,
@@ -220,6 +231,7 @@ export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
+export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { overdueId } from "./runtime/run/restart.ts";

@@ -1,7 +1,7 @@
 // The usual triggers of a site's own functions. Each is an ordinary event, so `lightsout emit` can send it too.
 import { z } from "zod";
 import { machine, reason } from "./catalogue/fields.ts";
-import { type ChatCommand, defineEvent, type EventDefinition } from "./define-event.ts";
+import { type ChatCommand, declaredBy, defineEvent, type EventDefinition } from "./define-event.ts";
 import { type Duration, isDuration, milliseconds } from "./duration.ts";
 
 const machineData = z.strictObject({ machine, reason });
@@ -22,7 +22,9 @@ export function standardTriggerOf({ key, schema, version }: EventDefinition): "m
  * const nicStuck = defineMachineEvent("nic-stuck");
  */
 export function defineMachineEvent(type: string): EventDefinition<string, { machine: string; reason?: string | undefined }> {
-  return defineEvent(type, { origin: "external", schema: machineData, key: machineKey });
+  const event = defineEvent(type, { origin: "external", schema: machineData, key: machineKey });
+  // biome-ignore lint/complexity/noArguments: options that a caller passes by mistake get a warning, and must not compile
+  return declaredBy("defineMachineEvent", [...arguments], event);
 }
 
 /** The options of `defineSchedule`. */
@@ -49,7 +51,7 @@ export function defineSchedule(
     throw new TypeError(`catchUp of the schedule ${type} is ${JSON.stringify(catchUp)}, not a duration from 1m to 1d`);
   const event = defineEvent(type, { origin: "operator", lane: "std", schema: tickData, key: ({ at }) => at ?? type });
   tickKeys.add(event.key);
-  return { ...event, schedule: { cron, timezone, catchUpMs } };
+  return declaredBy("defineSchedule", [type, cron, options], { ...event, schedule: { cron, timezone, catchUpMs } });
 }
 
 /** The options of `defineCommand`. */
@@ -82,5 +84,6 @@ export function defineCommand<Args extends Record<string, z.ZodType> = Record<ne
   const usage = Object.entries(args).map(([arg, schema]) => (schema.safeParse(undefined).success ? `[${arg}]` : `<${arg}>`));
   const key = (data: unknown): string => (data as { machine?: string }).machine ?? name;
   const event = defineEvent(`chat-${name}`, { origin: "operator", schema: z.strictObject(args), key });
-  return { ...event, command: { name, role, does: description, takes: usage.join(" "), args: Object.keys(args) } };
+  const command = { name, role, does: description, takes: usage.join(" "), args: Object.keys(args) };
+  return declaredBy("defineCommand", [name, options], { ...event, command });
 }

@@ -48,7 +48,7 @@ function guessReplacement(file: string): FunctionDescription | undefined {
 }
 
 /** What open runs and guards rely on. The rest may differ when a child is started again after an edit. */
-const essenceOf = ({ on, options: { digest: _, ...options } }: FunctionDescription): unknown => ({ on, options });
+const essenceOf = ({ on, options: { declaration: _lines, digest: _, ...options } }: FunctionDescription): unknown => ({ on, options });
 
 export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCodeSurroundings): Promise<SiteCode> {
   const { log, store } = surroundings;

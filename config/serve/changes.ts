@@ -1,4 +1,5 @@
 import { type FunctionSpec, listed, plural } from "#events";
+import { isRunbookId } from "#functions/titles/descriptions.ts";
 import { Secret } from "../schema/secret.ts";
 
 /** Whether two parts of configurations are equal, including their secrets. */
@@ -43,13 +44,17 @@ export function changesOf<Config extends { readonly machines: readonly { readonl
 /** Like `changesOf`, for the site's own functions. */
 export function functionChanges(before: readonly FunctionSpec[], now: readonly FunctionSpec[]): string[] {
   const [old, fresh] = [digestsOf(before), digestsOf(now)];
+  const added = [...fresh.keys()].filter((id) => !old.has(id));
+  const removed = [...old.keys()].filter((id) => !fresh.has(id));
   const changes = {
-    adds: [...fresh.keys()].filter((id) => !old.has(id)),
-    removes: [...old.keys()].filter((id) => !fresh.has(id)),
-    "changes the code of": [...fresh.keys()].filter((id) => old.has(id) && old.get(id) !== fresh.get(id)),
+    "adds the": added.filter((id) => !isRunbookId(id)),
+    "replaces the built-in": added.filter(isRunbookId),
+    "removes the": removed.filter((id) => !isRunbookId(id)),
+    "restores the built-in": removed.filter(isRunbookId),
+    "changes the code of the": [...fresh.keys()].filter((id) => old.has(id) && old.get(id) !== fresh.get(id)),
   };
   return Object.entries(changes).flatMap(([what, ids]) =>
-    ids.length === 0 ? [] : `${what} the ${plural(ids.length, "function")} ${listed(ids)}`,
+    ids.length === 0 ? [] : `${what} ${plural(ids.length, "function")} ${listed(ids)}`,
   );
 }
 

@@ -8,6 +8,7 @@ import {
   type Controller,
   explain,
   LightsoutError,
+  loadWarnings,
   type RuntimeLog,
   registerController,
   runController,
@@ -58,7 +59,8 @@ export function watchConfig(
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} was reloaded${changes.length === 0 ? ", with no changes" : `: it ${changes.join("; ")}`}`);
       register();
-      const warnings = [...warningsOf(loaded), ...apiChanges(before, serving.lightsout)];
+      const ofFunctions = loadWarnings(serving.lightsout.worker?.runtime.specs ?? []);
+      const warnings = [...warningsOf(loaded), ...ofFunctions, ...apiChanges(before, serving.lightsout)];
       for (const warning of warnings) log.note("warn", warning);
       return { changes, warnings, sharedStore: config.store.kind === "nats" };
     } catch (error) {

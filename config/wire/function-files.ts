@@ -4,8 +4,10 @@ import { type ResolveHookSync, registerHooks } from "node:module";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
-import { type FunctionSpec, LightsoutError, leavesGateUnawaited } from "#events";
+import { type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited } from "#events";
+import { definedEvents } from "#events/define-event.ts";
 import { withImpliedPorts } from "#functions/compat/deprecated.ts";
+import { withEventWarnings } from "#functions/warnings/declarations.ts";
 import { mistakeIn, notLoaded } from "./function-mistakes.ts";
 import { digestOf, readSources } from "./function-sources.ts";
 
@@ -39,6 +41,24 @@ export const functionFiles = (folder: string): string[] =>
     .sort()
     .map((name) => join(folder, name));
 
+/** Returns a file's default export, and the events that were defined while it was imported. */
+async function importFunction(
+  path: string,
+  tries: number,
+): Promise<{ given: Partial<FunctionSpec> | undefined; events: EventDefinition[] }> {
+  const events: EventDefinition[] = [];
+  const collect = (event: unknown): void => void events.push(event as EventDefinition);
+  definedEvents.subscribe(collect);
+  try {
+    const exports = (await import(`${pathToFileURL(path).href}?at=${tries}`)) as { default?: Partial<FunctionSpec> };
+    return { given: exports.default, events };
+  } catch (error) {
+    throw notLoaded(path, error);
+  } finally {
+    definedEvents.unsubscribe(collect);
+  }
+}
+
 /** Returns a function that imports a file of the folder, and checks it against those before it. That function throws `LO_FUNCTION`. */
 export function createFunctionLoader(folder: string): (path: string) => Promise<FunctionSpec> {
   const url = `${pathToFileURL(realpathSync(folder)).href}/`;
@@ -50,15 +70,13 @@ export function createFunctionLoader(folder: string): (path: string) => Promise<
   return async (path) => {
     const earlier = tries.get(path) ?? 0;
     tries.set(path, earlier + 1);
-    const exports = await import(`${pathToFileURL(path).href}?at=${earlier}`).catch((error: unknown) => {
-      throw notLoaded(path, error);
-    });
-    const given = (exports as { default?: Partial<FunctionSpec> }).default;
+    const { events, given } = await importFunction(path, earlier);
     // A later try has its own copy of the shared files, and so of their events.
     const [why, hint = ""] = mistakeIn(given, earlier > 0 ? [] : loaded) ?? [];
     if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
     const gatesEarly = !given?.apiVersion && readSources(path).some(leavesGateUnawaited);
-    const spec = { ...withImpliedPorts(given as FunctionSpec), file: path, digest: digestOf(path), ...(gatesEarly && { gatesEarly }) };
+    const declared = withEventWarnings(withImpliedPorts(given as FunctionSpec), events);
+    const spec = { ...declared, file: path, digest: digestOf(path), ...(gatesEarly && { gatesEarly }) };
     loaded.push(spec);
     return spec;
   };

@@ -176,6 +176,7 @@ const kinds = {
   "function-paused": {},
   "function-error": {},
   "function-fault": {},
+  "function-warning": {},
   "function-disabled": {},
   "function-loop": {},
   "function-budget": {},

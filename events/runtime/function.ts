@@ -14,6 +14,30 @@ export interface HandlerContext {
   readonly event: StoredCloudEvent;
   readonly step: Step;
   readonly ports: never;
+  /** Set in a run of a function that `defineFunction` has declared. The author's handler does not get it. */
+  readonly checks?: HandlerChecks;
+}
+
+/** A mistake in a site's function that does not stop it. */
+export interface FunctionWarning {
+  /** The `path:line` of the call, if it is known. */
+  readonly at?: string;
+  /** What is wrong, and what follows from it. */
+  readonly text: string;
+  readonly fix: string;
+}
+
+/** A recorded step that a replay has not reached. `instead` is the first new step that it ran. */
+export interface SkippedStep {
+  readonly step: string;
+  readonly instead?: string | undefined;
+}
+
+/** What the checks around a site's handler need from its run. */
+export interface HandlerChecks {
+  warn(warning: FunctionWarning): void;
+  /** Valid when the handler has returned. */
+  skipped(): SkippedStep | undefined;
 }
 
 /** A run whose journal cannot be replayed. Its arm is revoked, and each of its intents has an outcome. */
@@ -53,6 +77,10 @@ export interface FunctionSpec {
   readonly countsSleeps?: true;
   /** Set by `testRun` for a site's function, so that its restarts follow the same rules as on a site. */
   readonly isTested?: true;
+  /** Its author has declared that it replaces the built-in function with its id. */
+  readonly replaces?: boolean | undefined;
+  /** For a site's function: the `path:line` of its `defineFunction`, and the warnings that need no run. */
+  readonly declaration?: { readonly at?: string | undefined; readonly warnings: readonly FunctionWarning[] } | undefined;
   /** How its steps are shown. Default: under their names. */
   readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */

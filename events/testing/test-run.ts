@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { EventDefinition } from "../define-event.ts";
 import { type Duration, milliseconds } from "../duration.ts";
+import { runWarningsRecord, warningLine, warningsOfFunction } from "../function-warnings.ts";
 import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../journal.ts";
 import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
@@ -46,6 +47,8 @@ export interface TestRun {
   readonly lines: readonly string[];
   /** The texts of `step.notify`, in order. */
   readonly messages: readonly string[];
+  /** Mistakes in the function that did not stop it, each with its file and line. They are also printed. */
+  readonly warnings: readonly string[];
   readonly store: EventStore;
   readonly time: FakeTime;
 }
@@ -95,7 +98,8 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   }
   const ended = await whenEnded(store, clock, subject, options.limitMs ?? 7 * 86_400_000);
   await worker.stop();
-  return { run, ...ended, messages, store, time };
+  const warnings = warningsOfFunction(spec, await runWarningsRecord.get(store)).map(warningLine);
+  return { run, ...ended, messages, warnings, store, time };
 }
 
 /** Waits until the run with this journal has finished or parked. */

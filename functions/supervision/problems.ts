@@ -1,6 +1,7 @@
 import {
   type BaseContext,
   type Command,
+  counted,
   type FunctionSpec,
   lightsout,
   listed,
@@ -10,7 +11,12 @@ import {
   pausesIn,
   personText,
   type RunSummary,
+  type RunWarnings,
+  runWarningsRecord,
+  warningLine,
+  warningsOfFunction,
 } from "#events";
+import { isRunbookId } from "../titles/descriptions.ts";
 import { type OpenFailure, openFailure } from "./failures.ts";
 import { fileProblem } from "./file-problems.ts";
 import { faultsRecord } from "./records.ts";
@@ -20,7 +26,7 @@ import { followResults } from "./results.ts";
 /** How long a stopped loop or a refused restart stays listed. */
 const refusalMs = 12 * 3_600_000;
 
-/** Finds paused built-in functions, functions that fail or are disabled, stopped loops, and refused requests. */
+/** Finds paused built-in functions, functions that fail, are disabled or have warnings, stopped loops, and refused requests. */
 export function functionProblems(runtime: BaseContext): ProblemSource {
   const { clock, picture, specs, store } = runtime;
   const requests = followRefusedRequests(runtime);
@@ -28,6 +34,7 @@ export function functionProblems(runtime: BaseContext): ProblemSource {
   const byId = new Map(specs.map((spec) => [spec.id, spec]));
   return async () => {
     const [results, pauseOf, faults = {}] = await Promise.all([readResults(), pausesIn(picture), faultsRecord.inPicture(picture)]);
+    const runWarnings = await runWarningsRecord.inPicture(picture);
     // Whoever pauses, resumes or removes a function has dealt with its faults.
     const isOpen = ({ outcome, updatedAt }: RunSummary, withinMs: number): boolean =>
       clock.now() - Date.parse(updatedAt) < withinMs &&
@@ -43,6 +50,7 @@ export function functionProblems(runtime: BaseContext): ProblemSource {
       }),
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
       ...specs.flatMap((spec) => ofFailure(spec.id, openFailure(spec, results, pauseOf(spec.id), clock.now()))),
+      ...specs.flatMap((spec) => ofWarnings(spec, runWarnings, pauseOf(spec.id))),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
       ...requests.problems((run, by) => isOpen(run, refusalMs) && !pauseOf(by)?.isPaused && (pauseOf(by)?.since ?? "") <= run.updatedAt),
     ];
@@ -61,6 +69,27 @@ function ofPause({ id, on, own }: FunctionSpec, pause: PauseSetting | undefined)
       why: `${personText(pause.by)} paused it${pause.reason ? `: ${pause.reason}` : ""}`,
       since: pause.since,
       commands: [lightsout("functions resume", id)],
+    },
+  ];
+}
+
+/** One problem for the warnings about a file. They are only news, unless a built-in function has stopped running by accident. */
+function ofWarnings(spec: FunctionSpec, runWarnings: RunWarnings, pause: PauseSetting | undefined): Problem[] {
+  const { file, id, replaces } = spec;
+  const warnings = file === undefined ? [] : warningsOfFunction(spec, runWarnings, pause?.since);
+  const [first] = warnings;
+  if (!first) return [];
+  const isAccident = isRunbookId(id) && !replaces;
+  return [
+    {
+      kind: "function-warning",
+      subject: id,
+      severity: isAccident ? "normal" : "news",
+      machines: [],
+      what: `Your function ${id} ${isAccident ? "replaces the built-in function" : `has ${counted(warnings.length, "warning")}`}`,
+      why: warningLine(first),
+      hands: `Correct ${file}`,
+      commands: [lightsout("functions"), lightsout("reload")],
     },
   ];
 }

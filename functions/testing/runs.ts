@@ -19,13 +19,31 @@ function withRunbooks(spec: FunctionSpec, others: readonly FunctionSpec[] = []):
 const asTested = (spec: FunctionSpec): FunctionSpec =>
   spec.apiVersion === 2 && !spec.own && !isRunbook(spec) ? { ...spec, isTested: true } : spec;
 
+/** Lets a millisecond of real time pass before each replay, so that code which depends on `Date.now()` differs as it would on a site. */
+function withTimeBetweenReplays(spec: FunctionSpec): FunctionSpec {
+  if (!spec.declaration) return spec;
+  const unchanging = new Int32Array(new SharedArrayBuffer(4));
+  return {
+    ...spec,
+    handler(context) {
+      // A timer would let fake time run on, and a test may have replaced the timers.
+      Atomics.wait(unchanging, 0, 0, 1);
+      return spec.handler(context);
+    },
+  };
+}
+
 /**
- * Runs one function for one event on the production runtime, with a store in memory and fake time.
+ * Runs one function for one event on the production runtime, with a store in memory and fake time. The result's `warnings` lists
+ * mistakes that did not stop the function. They are also printed.
  * @example
  * const { status, messages } = await testRun(nicStuck, { data: { machine: "worker-01" }, ports: { ...world.ports }, time });
  */
-export const testRun: typeof core.testRun = (spec, options) =>
-  core.testRun(asTested(spec), { ...options, others: withRunbooks(spec, options.others) });
+export const testRun: typeof core.testRun = async (spec, options) => {
+  const run = await core.testRun(withTimeBetweenReplays(asTested(spec)), { ...options, others: withRunbooks(spec, options.others) });
+  for (const warning of run.warnings) process.emitWarning(warning, "LightsoutWarning");
+  return run;
+};
 
 /**
  * Runs a function once for every point at which Lightsout can crash, and lets another instance take over. `check` gets each result.

@@ -43,7 +43,7 @@ const ownPowerOn = `
 import { defineFunction, powerOnRequested, TerminalError } from "lightsout";
 
 export default defineFunction(
-  { id: "power-on", on: powerOnRequested, uses: [], acts: ["power-on"], timeout: "1m" },
+  { id: "power-on", replaces: true, on: powerOnRequested, uses: [], acts: ["power-on"], timeout: "1m" },
   async () => {
     throw new TerminalError("here nothing is powered on without a form in triplicate");
   },

@@ -45,6 +45,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/foreign-cordon.* cordonRecord",
     "seen/functions.descriptions descriptionsRecord",
     "seen/functions.faults faultsRecord",
+    "seen/functions.warnings runWarningsRecord",
     "seen/gpu-reports.* reportsRecord",
     "seen/gpus.* gpusRecord",
     "seen/grace.now graceRecord",

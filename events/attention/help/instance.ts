@@ -23,6 +23,15 @@ export const instanceHelp = {
     causes: "A timer or a promise that nothing awaits, a memory leak, or a host that is out of memory.",
     steps: [step("Correct the line that the problem names, then load the new code", "lightsout reload")],
   },
+  "function-warning": {
+    meaning: "One of your functions runs, but probably not as you intended. This is listed until its code changes.",
+    causes: "A built-in name, an unknown option, an argument of the wrong type, a step result that JSON changes, or a skipped step.",
+    steps: [
+      step("List the warnings, each with its line and its fix", "lightsout functions"),
+      step("Correct those lines, then load the new code", "lightsout reload"),
+      step("If a run found the warning and the code is right, clear it", "lightsout functions resume <function>"),
+    ],
+  },
   "function-disabled": {
     meaning: "One of your functions does not run. If it replaces a built-in function, the built-in one does not run either.",
     causes: "Its file cannot be imported, its import ended or blocked the process, or it ended the process three times in a week.",

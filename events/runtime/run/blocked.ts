@@ -4,7 +4,8 @@ import { readPause } from "../../pauses.ts";
 import type { RunContext } from "../context.ts";
 import { pauseOf, retryStore } from "./waits.ts";
 
-const step = "wait until the function is resumed";
+/** The step that the runtime records for a run that waited while its function was paused. */
+export const resumedStep = "wait until the function is resumed";
 const recheckMs = 15_000;
 
 /** What blocked a run when it was started. */
@@ -14,9 +15,9 @@ export const blockedIn = ([started]: readonly Entry[]): Blocked | undefined => (
 export async function untilUnblocked(context: RunContext): Promise<void> {
   const { control, journal, runtime, spec } = context;
   const blocked = blockedIn(journal.entries);
-  if (!blocked || journal.entries.some((entry) => entry.is === "done" && entry.step === step)) return;
+  if (!blocked || journal.entries.some((entry) => entry.is === "done" && entry.step === resumedStep)) return;
   if (!blocked.waits) throw new RefusedError(blocked.reason);
-  const wait = { step, guard: "pause", reason: `pause: ${blocked.reason}` };
+  const wait = { step: resumedStep, guard: "pause", reason: `pause: ${blocked.reason}` };
   await journal.append({ is: "waiting", ...wait, paused: true });
   const since = runtime.clock.now();
   while ((await retryStore(context, () => readPause(runtime.store, spec.id)))?.isPaused) {
@@ -25,5 +26,5 @@ export async function untilUnblocked(context: RunContext): Promise<void> {
     await control.wait(waitMs);
     control.boundary();
   }
-  await journal.append({ is: "done", step });
+  await journal.append({ is: "done", step: resumedStep });
 }

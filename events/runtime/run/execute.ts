@@ -30,6 +30,7 @@ import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 import { persist } from "./waits.ts";
+import { handlerChecks } from "./warnings.ts";
 
 const unwritten = "cannot save the run's result";
 
@@ -109,7 +110,7 @@ async function endAfterCrashes(context: RunContext): Promise<End | undefined> {
 }
 
 /** The steps of a run, and the end that they come to. */
-type Steps = (context: RunContext, step: Step) => Promise<End>;
+type Steps = (context: RunContext, step: Step, memory: StepMemory) => Promise<End>;
 
 async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean): Promise<End> {
   const stopWatching = watchTimeout(context);
@@ -129,11 +130,12 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
   }
 }
 
-const callHandler: Steps = async (context, step) => {
+const callHandler: Steps = async (context, step, memory) => {
   const { control, runtime, spec } = context;
   // A copy, because the guards decide by the envelope.
   const event = unsealedEvent(runtime.secrets, context.event);
-  const summary = await spec.handler({ event, step, ports: watchedPorts(context) } as unknown as HandlerContext);
+  const checks = spec.declaration && { checks: handlerChecks(memory) };
+  const summary = await spec.handler({ event, step, ports: watchedPorts(context), ...checks } as unknown as HandlerContext);
   // Code without type checks may return anything, and `run-finished` takes only text.
   const reason = typeof summary === "string" ? summary : "";
   return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason };
@@ -143,7 +145,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   const memory = createStepMemory(context);
   let end: End;
   try {
-    end = await steps(context, createStep(memory));
+    end = await steps(context, createStep(memory), memory);
   } catch (error) {
     end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context.spec);
   }

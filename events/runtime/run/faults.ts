@@ -41,9 +41,16 @@ const product = ["adapters", "config", "events", "functions"].map((folder) =>
   fileURLToPath(new URL(`../../../${folder}/`, import.meta.url)),
 );
 
+const isProduct = (frame: string): boolean => product.some((folder) => frame.startsWith(folder));
+
+/** The `path:line` that called the function which created `trace`, unless Lightsout's own code made that call. */
+export function callerOutsideProduct(trace: Error | undefined): string | undefined {
+  const [, caller] = framesOf(trace);
+  return caller === undefined || isProduct(caller) ? undefined : caller;
+}
+
 /** The innermost frame of an error's stack that is in the site's code, as `path:line`. */
 export function siteLocationOf(error: unknown, file: string | undefined): string | undefined {
-  const isProduct = (frame: string): boolean => product.some((folder) => frame.startsWith(folder));
   const isBeside = (frame: string): boolean => file !== undefined && frame.startsWith(dirname(file) + sep);
   return framesOf(error).find((frame) => !frame.includes(`${sep}node_modules${sep}`) && (isBeside(frame) || !isProduct(frame)));
 }

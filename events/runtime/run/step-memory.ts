@@ -4,6 +4,7 @@ import { type Entry, type Journal, type OutcomeCode, RunLostError } from "../../
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
+import { type ReplayWatch, watchReplay } from "./skipped-steps.ts";
 
 type Done = Extract<Entry, { is: "done" }>;
 
@@ -16,6 +17,7 @@ export interface StepMemory {
   done(name: string, isLasting?: boolean): Done | undefined;
   /** Records a step's result. With `replay`, the handler then starts again from the top. */
   record(name: string, result: Json | undefined, more?: Pick<Done, "effect" | "position" | "timedOut">): Promise<void>;
+  readonly skipped: ReplayWatch["skipped"];
   /** The step in progress. */
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */
@@ -50,6 +52,7 @@ export function createStepMemory(context: RunContext): StepMemory {
   let open: StepMemory["open"];
   let over: StepMemory["over"];
   const entriesOf = indexSteps(journal);
+  const replay = watchReplay(context);
   // Notes belong to the order, and cannot be read again later.
   const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) => {
     const found = entriesOf(name, isLasting).find((entry) => entry.is === "done");
@@ -78,6 +81,7 @@ export function createStepMemory(context: RunContext): StepMemory {
     context,
     code: undefined,
     done,
+    skipped: replay.skipped,
     get open() {
       return open;
     },
@@ -96,6 +100,7 @@ export function createStepMemory(context: RunContext): StepMemory {
       if (names.has(name))
         throw new LightsoutError("LO_STEP_TWICE", `step name "${name}" is used twice in one run: steps are remembered by name`);
       names.add(name);
+      replay.entered(name);
       memory.code = undefined;
       memory.result = undefined;
       const working = withRefusals(name, work);
@@ -116,7 +121,8 @@ export function createStepMemory(context: RunContext): StepMemory {
         ...(result === undefined ? {} : { result }),
         ...more,
       });
-      if (runtime.replay) throw new RunEnd({ kind: "replay" });
+      // A handler whose step names change with each pass would be replayed forever.
+      if (runtime.replay && !replay.isBehind()) throw new RunEnd({ kind: "replay" });
     },
   };
   return memory;

@@ -107,7 +107,12 @@ test("says which open runs another revision would restart, whether a Lightsout h
   });
   await eventually(async () => expect((await lightsout.worker.runs.get(runs[0] ?? ""))?.status).toBe("asking"));
   const listen = new URL(lightsout.url).host;
-  expect(one(await ask({ listen }), "store", "open runs")).toMatchObject({
+  const checks = await ask({ listen });
+  expect(checks.filter(({ name }) => name === "functions")).toMatchObject([
+    { result: "ok", seen: expect.stringContaining("has drill; this replaces the function drill") },
+    { result: "warning", seen: expect.stringContaining('drill.mjs:2: the id "drill"'), todo: expect.stringContaining("replaces: true") },
+  ]);
+  expect(one(checks, "store", "open runs")).toMatchObject({
     result: "ok",
     seen: expect.stringContaining("would continue normally"),
   });
