@@ -20,6 +20,8 @@ export interface Order {
   readonly fields: readonly Field[];
   /** It starts a run, so its plan is shown first. */
   readonly planned?: true;
+  /** The steps of its plan are shown without a click. */
+  readonly showsSteps?: true;
   /** Which of the guards' objections apply to it. */
   readonly against?: Objection["against"][number];
   /** What its target is, if that may be something else than a machine. */
@@ -77,7 +79,7 @@ export const release = (scope: Hold["scope"]): Order => ({
 });
 
 const trust = (scope: "machine" | "pool"): Order => {
-  const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"] };
+  const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"], required: true };
   const explains = "Whether Lightsout only observes, asks for approval, or acts automatically.";
   return { scope, ...order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }]) };
 };

@@ -2,10 +2,30 @@ import { z } from "zod";
 import type { Infer } from "./component.ts";
 import { outcome } from "./run.ts";
 
+const eventField = z.strictObject({
+  name: z.string(),
+  required: z.boolean(),
+  isText: z.boolean().describe("its value is a string"),
+  choices: z.array(z.string()).exactOptional().describe("its possible values; as JSON, unless it is a string"),
+});
+
 /** A function with its trigger and its recent results. */
 export const functionView = z.strictObject({
   id: z.string(),
   builtin: z.boolean(),
+  description: z.string().exactOptional().describe("what a built-in function does, in one sentence"),
+  replaces: z.literal(true).exactOptional().describe("it has the id of a built-in function, which therefore does not run"),
+  warnings: z
+    .array(z.strictObject({ at: z.string().exactOptional().describe("path:line"), text: z.string(), fix: z.string() }))
+    .exactOptional()
+    .describe("mistakes in its code that do not stop it"),
+  event: z
+    .strictObject({
+      type: z.string(),
+      fields: z.array(eventField).exactOptional().describe("the fields of its data; absent if its schema names none"),
+    })
+    .exactOptional()
+    .describe("the event that starts a site's function, if an operator may send it"),
   trigger: z.string().describe("the trigger, as display text"),
   nextAt: z.string().exactOptional().describe("when its schedule is next due, ISO 8601; absent while it is paused"),
   failing: z.literal(true).exactOptional().describe("it is listed as the problem function-error"),

@@ -27,7 +27,7 @@ export const orderButton = (order: Order, targets: readonly string[], style = "b
 function input({ choices, hint, label, name, required, type }: Field, index: number): View {
   if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
   const options = choices?.map((choice) => html`<option>${choice}</option>`);
-  if (options) return html`<label>${label}<select name=${name} required><option />${options}</select></label>`;
+  if (options) return html`<label>${label}<select ...${{ name, required }}><option />${options}</select></label>`;
   return html`<label>
     ${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
   </label>`;
@@ -93,7 +93,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
     <p class="quiet">${order.explains} ${how} ${isSeries && order.planned && "Keep this page open."}</p>
     ${fields.map(input)}
     ${order.fields.includes(version) && html`<p class="marked">${upgradeText(machinesOf(order, targets))}</p>`}
-    ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
+    ${order.planned && html`<div class="preview" role="status">${preview(targets, plans, order.showsSteps)}</div>`}
     ${taken.length > 0 && html`<p class="marked">Another run is active on ${some(taken)}. Yours waits for it or replaces it.</p>`}
     ${problem(state.error ?? blocked)}
     <div class="btns">

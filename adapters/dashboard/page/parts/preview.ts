@@ -85,17 +85,17 @@ export function usePlans(targets: readonly string[], requestOf: (target: string)
   return known?.version === version ? known.plans : new Map();
 }
 
-function stepList(label: string, steps: PlannedRun["steps"], more?: View): View {
+function stepList(label: string, steps: PlannedRun["steps"], more?: View, isOpen = false): View {
   const row = ({ assumed, found, rawResult, says, step, title = capital(step), verdicts, what }: PlannedRun["steps"][number]): View => {
     // What a step has read or assumed is JSON, and the verdicts say what follows from it.
     const detail = says ?? (found === undefined && !assumed && !rawResult && what);
     return html`<li>${mark(verdicts ? "act" : "look")}<span>${title}</span><span class="faint">${detail}</span></li>`;
   };
-  return html`<details><summary>${label}</summary><ol class="guards small">${steps.map(row)}</ol>${more}</details>`;
+  return html`<details open=${isOpen}><summary>${label}</summary><ol class="guards small">${steps.map(row)}</ol>${more}</details>`;
 }
 
 /** What the guards say, with machines grouped by verdict. */
-export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>): View {
+export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>, showsSteps = false): View {
   if (plans.size < targets.length)
     return html`<p class="quiet">Checking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
   const [first] = plans.values();
@@ -106,7 +106,7 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, P
     const all = main.length < steps.length && stepList(`All ${steps.length}, with bookkeeping`, steps);
     const verdicts = steps.find((step) => step.verdicts)?.verdicts;
     return html`<p class="marked">${mark(is)}${text}</p>
-      ${steps.length > 0 && stepList(count(main.length, "step"), main, all)}
+      ${steps.length > 0 && stepList(count(main.length, "step"), main, all, showsSteps)}
       ${verdicts && verdictList(verdicts.filter(({ reason }) => reason !== first.reason))}`;
   }
   const groups = Map.groupBy(targets, (name) =>
