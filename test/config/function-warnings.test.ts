@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { withSiteFunctions } from "#config/isolation/loader.ts";
 import { functionChanges } from "#config/serve/changes.ts";
@@ -23,7 +23,7 @@ const files = {
 test("the child process reports the mistakes of declarations with file and line, and none in the templates", async () => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-own-"));
   onTestFinished(() => rm(folder, { recursive: true }));
-  const templates = readdirSync(new URL("deploy/functions", root)).map((name) => [name, read(`deploy/functions/${name}`)]);
+  const templates = globSync("deploy/functions/**/*.ts", { cwd: root }).map((path) => [basename(path), read(path)]);
   for (const [name, text] of [...Object.entries(files), ...templates, ["package.json", '{ "type": "module" }']])
     writeFileSync(join(folder, name), text);
   const loaded = await withSiteFunctions({ functions: folder }, (functions) => functions);
