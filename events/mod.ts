@@ -152,8 +152,27 @@ export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
 export { oneAtATime, oneAtATimeByKey } from "./one-at-a-time.ts";
 export { whyNotAt } from "./ordered-time.ts";
-export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
-export { awaitsConfirmation, confirmMs, nextFaults, partFaultsRecord, partKey, type TrackedFault } from "./part-faults.ts";
+export {
+  codeOfAct,
+  endingText,
+  isEndedByPerson,
+  needlessCode,
+  outcomeOfEnd,
+  outcomeOfRun,
+  outcomeText,
+  type RunOutcome,
+} from "./outcome.ts";
+export {
+  awaitsConfirmation,
+  commonParts,
+  confirmMs,
+  isExplained,
+  nextFaults,
+  partFaultsRecord,
+  partKey,
+  partOfAlert,
+  type TrackedFault,
+} from "./part-faults.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";
@@ -253,7 +272,17 @@ export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
-export { longStepMs, type StepTitle, type StepTitles, stepTitle, type Titled, titledReason, withTitle } from "./step-titles.ts";
+export {
+  longStepMs,
+  type StepTitle,
+  type StepTitles,
+  stepTitle,
+  type Titled,
+  titledReason,
+  undoneIn,
+  undoneWords,
+  withTitle,
+} from "./step-titles.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, StoreSpace, Stream, Subject } from "./store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";

@@ -13,6 +13,9 @@ export interface RunOutcome {
   readonly idle?: true;
 }
 
+/** The code of a refusal, and of a guard's verdict, because the work is no longer needed. The run then ends as `needless`. */
+export const needlessCode = "LO_NEEDLESS";
+
 /** How a run ended, from its summary in the index; `undefined` while it is open. */
 export function outcomeOfRun(run: {
   readonly status: string;

@@ -36,6 +36,26 @@ const partWords: Readonly<Record<PartKind, RegExp>> = {
   drive: /drive\b|disk|\b(HDD|SSD)/i,
 };
 
+const textOf = ({ code = "", message }: BmcAlert): string => `${code} ${message}`;
+
+/** The kind of part that an event is about; `undefined` if it names none. A GPU comes first, because it has memory and fans of its own. */
+export function partOfAlert(alert: BmcAlert): string | undefined {
+  const text = textOf(alert);
+  return /\bGPU/i.test(text) ? "gpu" : Object.entries(partWords).find(([, words]) => words.test(text))?.[0];
+}
+
+/** The `parts` of a problem, from the kind of part of each finding. `undefined` if any finding is about something else. */
+export const commonParts = (kinds: readonly (string | undefined)[]): string[] | undefined =>
+  kinds.includes(undefined) ? undefined : [...new Set(kinds.filter((kind) => kind !== undefined))];
+
+/** Whether an event adds nothing to these faults: it has announced one of them, or says that such a part was taken out. */
+export function isExplained(alert: BmcAlert, faults: readonly TrackedFault[]): boolean {
+  const isRemoval = /remov|absent|not present|missing/i.test(textOf(alert));
+  return faults.some(
+    ({ alerts, isLasting, kind }) => alerts?.includes(alert.message) || (isLasting && isRemoval && partOfAlert(alert) === kind),
+  );
+}
+
 /** One reading, and what else is known at that time. */
 interface Observation {
   readonly reading: Hardware;
@@ -67,7 +87,7 @@ function afterSighting(fault: PartFault, before: readonly TrackedFault[], { aler
   const since = known?.since ?? now;
   const tracked = { ...fault, since, worst: known?.worst === "failed" ? known.worst : fault.health };
   if (!known?.isLasting && Math.abs(now - since) < confirmMs) return tracked;
-  const announced = alerts.filter(({ code = "", message }) => partWords[fault.kind].test(`${code} ${message}`));
+  const announced = alerts.filter((alert) => partWords[fault.kind].test(textOf(alert)));
   return { ...tracked, isLasting: true, alerts: known?.alerts ?? [...new Set(announced.map(({ message }) => message))] };
 }
 

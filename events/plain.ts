@@ -13,7 +13,7 @@ export { forEachConcurrently } from "./loops.ts";
 export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
 export { shellWord } from "./shell-word.ts";
-export { longStepMs, powerOffMethods, titledReason } from "./step-titles.ts";
+export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./step-titles.ts";
 export { summaryWithJournal } from "./summary-with-journal.ts";
 export { fullVersion } from "./versions.ts";
 export { abridged, counted, listed, plural } from "./words.ts";

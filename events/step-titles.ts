@@ -15,17 +15,34 @@ export const longStepMs = 10_000;
 /** Looks up the title of a stored step name. A step without a title is shown under its name, and is never hidden. */
 export type StepTitles = (step: string, journal?: readonly Entry[]) => StepTitle | undefined;
 
-export type Titled<Value> = Value & Partial<StepTitle>;
+/** What became of an act that its run continued without: it did not happen, or it was sent and its outcome is unknown. */
+export type Undone = "not-done" | "cannot-tell";
+
+export type Titled<Value> = Value & Partial<StepTitle> & { readonly undone?: Undone };
+
+/** Journals record an act that was left undone as `done`, with this result. */
+export const leftUndoneResult = "left-undone";
+
+/** `undefined` unless the entry ends an act that was left undone. Only the run's journal shows that such an act may have happened. */
+export function undoneIn(entry: Titled<Fact>, journal: readonly Fact[] = []): Undone | undefined {
+  if (entry.is !== "done" || entry.result !== leftUndoneResult) return undefined;
+  const last = journal.findLast((one) => one.is === "outcome" && one.step === entry.step);
+  return entry.undone ?? (last?.is === "outcome" && last.result === "cannot-tell" ? "cannot-tell" : "not-done");
+}
+
+/** The words for an act that was left undone. */
+export const undoneWords: Readonly<Record<Undone, string>> = { "not-done": "not done", "cannot-tell": "not confirmed" };
 
 type HasTitles = { readonly titles?: StepTitles | undefined } | undefined;
 
 /** The title of a function's step, or else its name. */
 export const stepTitle = (spec: HasTitles, step: string): string => spec?.titles?.(step)?.title ?? step;
 
-/** A journal entry with the title of its step, if it has one. */
+/** A journal entry with the title of its step, if it has one, and with what became of an act that was left undone. */
 export function withTitle<Item extends Fact>(spec: HasTitles, entry: Item, journal?: readonly Entry[]): Titled<Item> {
   const title = "step" in entry ? spec?.titles?.(entry.step, journal) : undefined;
-  return title ? { ...entry, ...title } : entry;
+  const undone = undoneIn(entry, journal);
+  return title || undone ? { ...entry, ...title, ...(undone && { undone }) } : entry;
 }
 
 /** The reason of a wait may be the step's name, or start with it. Replaces that name with the title. */

@@ -1,6 +1,6 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
 import type { Entry, Obligation, RunSummary, Titled, Verdict } from "#events";
-import { humanDuration, isObject, titledReason } from "#plain";
+import { humanDuration, isObject, titledReason, undoneIn, undoneWords } from "#plain";
 import type { Line } from "./layout.ts";
 import { createProgress, type Progress } from "./progress.ts";
 import { paint, timeText } from "./text.ts";
@@ -59,7 +59,7 @@ const cordons: ReadonlyMap<unknown, string> = new Map([
 
 /** The result of a step. Of a raw result, only its explanation is shown by default. */
 function resultOf(entry: Titled<Entry>, all: boolean | undefined): unknown {
-  if (entry.is !== "done") return undefined;
+  if (entry.is !== "done" || undoneIn(entry)) return undefined;
   const { rawResult, result, step } = entry;
   if (step.endsWith("cordon") && cordons.has(result)) return cordons.get(result);
   if (all || !rawResult) return result;
@@ -121,9 +121,11 @@ function entryText(entry: Entry, cause: string | undefined, isBrief: boolean): s
       return "released: this Lightsout instance is stopping, and another will continue the run";
     case "inherited":
       return `inherited cleanup from run ${entry.from.slice(0, 12)}: ${entry.obligations.map(({ kind }) => marks[kind] ?? kind).join(", ") || "nothing"}`;
-    case "done":
-      if (entry.timedOut) return `${bad("timed out")}  ${stepText(entry)}`;
-      return `${good("done")}  ${stepText(entry)}`;
+    case "done": {
+      const undone = undoneIn(entry);
+      if (undone) return `${bad(undoneWords[undone])}  ${stepText(entry)}`;
+      return `${entry.timedOut ? bad("timed out") : good("done")}  ${stepText(entry)}`;
+    }
     case "failed":
       if (entry.refused !== undefined) return `${bad("refused")}  ${stepText(entry)}: ${entry.error}`;
       return `${bad("failed")}  ${stepText(entry)} (attempt ${entry.attempt}): ${entry.error}`;

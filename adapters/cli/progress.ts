@@ -1,5 +1,5 @@
 import type { Fact, Titled } from "#events";
-import { longStepMs, powerOffMethods } from "#plain";
+import { longStepMs, powerOffMethods, undoneIn } from "#plain";
 
 /** Reduces the journal of one run to what an operator needs to read: usually one entry for each step, and no bookkeeping. */
 export interface Progress<Item> {
@@ -9,7 +9,8 @@ export interface Progress<Item> {
 }
 
 const isStart = (entry: Fact): boolean => entry.is === "intent" || (entry.is === "waiting" && entry.reason === entry.step);
-const isSuccess = (entry: Fact): boolean => (entry.is === "done" && !entry.timedOut) || (entry.is === "outcome" && entry.result === "done");
+const isSuccess = (entry: Fact): boolean =>
+  entry.is === "done" ? !entry.timedOut && !undoneIn(entry) : entry.is === "outcome" && entry.result === "done";
 const stepOf = (entry: Fact | undefined): string | undefined => (entry && "step" in entry ? entry.step : undefined);
 /** Only the entries of a journal have a time. */
 const timeOf = (entry: Fact | undefined): number => (entry && "at" in entry ? Number(entry.at) : Number.NaN);
@@ -38,7 +39,7 @@ export function createProgress<Item extends Titled<Fact>>(show: (entry: Item) =>
   }
 
   function isHidden(entry: Titled<Fact>): boolean {
-    if (entry.is !== "done" || entry.timedOut || entry.title === undefined) return false;
+    if (entry.is !== "done" || !isSuccess(entry) || entry.title === undefined) return false;
     // The decision already ends an approval step.
     if (previous?.is === "decided" && previous.step === entry.step) return true;
     if (timeOf(entry) - timeOf(previous) >= longStepMs) return false;

@@ -9,6 +9,8 @@ import {
   LightsoutError,
   type RuntimeLog,
   sleepRequested,
+  undoneIn,
+  undoneWords,
   wakeRequested,
 } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
@@ -149,7 +151,8 @@ const stepOf = (name: string, succeeded: boolean, at: number, message?: string) 
 });
 
 function stepsOf(entry: Entry) {
-  if (entry.is === "done") return [stepOf(entry.step, true, entry.at)];
+  const undone = undoneIn(entry);
+  if (entry.is === "done") return [stepOf(entry.step, !undone, entry.at, undone && undoneWords[undone])];
   if (entry.is === "outcome")
     return [stepOf(entry.step, entry.result !== "not-done" && entry.result !== "cannot-tell", entry.at, entry.seen)];
   return entry.is === "failed" ? [stepOf(entry.step, false, entry.at, entry.error)] : [];

@@ -3,7 +3,7 @@ import { stepText } from "#adapters/cli/journal.ts";
 import type { LogLevel } from "#adapters/cli/log-levels.ts";
 import { paint, printable, shortened } from "#adapters/cli/mod.ts";
 import { createProgress, type Progress } from "#adapters/cli/progress.ts";
-import { type Fact, harmlessJson, type RunName, type RuntimeLog, type Titled } from "#events";
+import { type Fact, harmlessJson, type RunName, type RuntimeLog, type Titled, undoneWords } from "#events";
 
 /** Writes messages of every level; `atLevel` filters them. */
 export interface LogOutput extends RuntimeLog {
@@ -21,6 +21,7 @@ function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
     case "started":
       return fact.event.type === fact.function ? "run started" : `run started by the event ${fact.event.type}`;
     case "done":
+      if (fact.undone) return `${paint("red", "✘")} ${stepText(fact)}: ${undoneWords[fact.undone]}`;
       return fact.timedOut ? `${paint("red", "✘")} ${stepText(fact)}: timed out` : `${paint("green", "✔")} ${stepText(fact)}`;
     case "waiting":
       return `… ${stepText(fact, fact.reason)}`;

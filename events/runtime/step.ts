@@ -73,6 +73,8 @@ export interface ActOutcome {
   readonly code?: ActCode;
   /** With `left-undone` and `mayFail`: why the last attempt failed. Absent if there was none, or its outcome is unknown. */
   readonly failure?: string;
+  /** With `left-undone`: the request was sent, and may have taken effect. */
+  readonly isUnconfirmed?: true;
 }
 
 export interface RunOptions<Result> {

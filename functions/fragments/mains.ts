@@ -100,7 +100,8 @@ export async function cutMains(
   if (outcome.result === "left-undone") {
     if (isRevival) await withdrawRevivalIfPowered(machine, step, ports);
     await restoreMains(machine, step, ports, { as: "back on" });
-    throw new TerminalError(`${machine} was not disconnected from power: ${outcome.seen}`, {
+    const what = outcome.isUnconfirmed ? "may have lost power, and its outlets are on again" : "was not disconnected from power";
+    throw new TerminalError(`${machine} ${what}: ${outcome.seen}`, {
       hint: "Run `lightsout doctor` to check its outlets",
     });
   }

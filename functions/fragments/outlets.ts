@@ -52,6 +52,14 @@ const repeatOff = (machine: string, name: string, ports: Feeding): Act => ({
   within: "1m",
 });
 
+/** Switches on an outlet whose state cannot be read. That is harmless if it is already on. */
+const switchOnUnread = (machine: string, name: string, ports: Feeding): Act => ({
+  ...switchOutlet(machine, name, "on", ports),
+  before: async () => ({ is: "not-done", seen: `${name} cannot be read` }),
+  perform: async (permit) => (await outletOf(machine, name, ports).on(permit, { skipsReading: true })).answer,
+  within: "1m",
+});
+
 /** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
 function whileDown(machine: string, act: Act, ports: Pick<PublicPorts, "inventory" | "os">): Act {
   const before: Act["observe"] = async (signal) => ({ ...(await (act.before ?? act.observe)(signal)), isDown: true });
@@ -74,7 +82,7 @@ const isCalledOff = (code: ActOutcome["code"]): code is "restarted" | "not-neede
 
 /**
  * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
- * off, so an outlet that somebody else had switched off stays off later.
+ * off, so an outlet that somebody else had switched off stays off later. A failure `isUnconfirmed` if the machine may have lost power.
  */
 export async function switchOutletsOff(
   machine: string,
@@ -99,7 +107,10 @@ export async function switchOutletsOff(
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
-    const { code, result, seen } = await switchOff(`switch ${name} off`, each(act));
+    const { code, isUnconfirmed, result, seen } = await switchOff(`switch ${name} off`, each(act));
+    if (isUnconfirmed) return { result, seen: `${name} was told to turn off, but did not confirm it`, isUnconfirmed };
+    if (result === "left-undone" && outcome.result === "done")
+      return { result, seen: `${name} could not be turned off, but another outlet was`, isUnconfirmed: true };
     if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
     if (isCalledOff(code)) return { code, result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };
@@ -109,7 +120,8 @@ export async function switchOutletsOff(
 
 /**
  * Switches on the outlets that this run or an earlier one has switched off, or all of them if the machine has no mains at all. An outlet
- * that fails does not keep the others off: it is tried again last, and then a person is asked. Returns whether any was to be switched on.
+ * that fails does not keep the others off: it is tried again last, and then a person is asked. An outlet that a run has switched off
+ * gets its `on` even if it cannot be read. Returns whether any was to be switched on.
  *
  * @param how `as` names the steps; with `back on`, only what a run has switched off is switched on. `first` applies to each act until an
  * outlet was switched on
@@ -125,10 +137,15 @@ export async function restoreMains(
     return marked.length > 0 || as === "back on" ? markedOutlets(machine, marked, ports, signal) : allIfNoMains(machine, ports, signal);
   });
   let isSwitched = false;
-  const actOn = (name: string) => (isSwitched ? switchOutlet(machine, name, "on", ports) : first(switchOutlet(machine, name, "on", ports)));
+  const adapted = (act: Act): Act => (isSwitched ? act : first(act));
+  const actOn = (name: string): Act => adapted(switchOutlet(machine, name, "on", ports));
   const failed: string[] = [];
   for (const name of names) {
-    const { result } = await step.act(`switch ${name} ${as}`, { ...actOn(name), within: "2m" });
+    let { isUnconfirmed, result } = await step.act(`switch ${name} ${as}`, { ...actOn(name), within: "2m" });
+    if (result === "left-undone" && !isUnconfirmed && (await isCutAndUnreadable(machine, name, step, ports, as)))
+      ({ result } = await step.act(`switch ${name} ${as}, without a reading`, adapted(switchOnUnread(machine, name, ports)), {
+        attempts: 1,
+      }));
     if (result === "left-undone") failed.push(name);
     isSwitched ||= result === "done";
   }
@@ -140,6 +157,13 @@ export async function restoreMains(
   }
   await step.run(`its outlets are ${as}`, () => undefined, { clears: "no-mains" });
   return isSwitched;
+}
+
+function isCutAndUnreadable(machine: string, name: string, step: Step, ports: Feeding, as: string): Promise<boolean> {
+  return step.read(`see whether ${name} is unreadable before it is ${as}`, async (signal) => {
+    if (!step.left("no-mains")?.outlets?.includes(name)) return false;
+    return (await outletStates(machine, ports, withTimeout(signal, 10_000))).some((one) => one.name === name && one.state === "unknown");
+  });
 }
 
 /** The outlets that a run has switched off. If one of them has another name by now, every outlet that is not on may be that one. */

@@ -19,6 +19,7 @@ import {
   runOfSource,
   runParked,
   type StoredCloudEvent,
+  undoneIn,
 } from "#events";
 import { readableEvent } from "./readable-event.ts";
 
@@ -125,8 +126,11 @@ async function ofRun({ site, store }: Runtime, data: AuditEntry["data"]): Promis
   };
 }
 
+/** An act that was left undone before it was sent has no intent, so its step is named instead. */
 const actsOf = (entries: readonly Entry[]): string[] =>
   entries.flatMap((intent) => {
+    if (intent.is === "done" && undoneIn(intent) && !entries.some((one) => one.is === "intent" && one.step === intent.step))
+      return `${intent.step} (not-done)`;
     if (intent.is !== "intent") return [];
     const { result = "cannot-tell" } = outcomeOf(entries, intent) ?? {};
     return result === "done" ? intent.verb : `${intent.verb} (${result})`;

@@ -166,6 +166,8 @@ export interface FakeOutlet {
   losesAnswers: boolean;
   /** This many requests are accepted but have no effect. */
   ignores: number;
+  /** Its state cannot be read while it is off, as with a script that exits with the wrong code. */
+  isUnreadableWhileOff?: boolean;
   /** Refuses to switch as busy, without effect, until this time on the monotonic clock. */
   busyUntil?: number | undefined;
   /** Its relay is welded: it reports what it was told, and delivers power all the same. */

@@ -35,11 +35,15 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
     const answered = (operation: string) => {
       if (outlet.silent) throw fail(operation, "none", "no answer in 3 s");
     };
-    const write = async (permit: Permit, to: "on" | "off"): Promise<Receipt> => {
+    const readable = (operation: string): void => {
+      answered(operation);
+      if (outlet.isUnreadableWhileOff && !outlet.isOn()) throw fail(operation, "none", "its state cannot be read");
+    };
+    const write = async (permit: Permit, to: "on" | "off", skipsReading = false): Promise<Receipt> => {
       const verb = `mains-${to}` as const;
       admit(permit, machine.name, verb);
-      answered(verb);
-      if (outlet.isOn() === (to === "on") && !outlet.oldOff) return { did: "already", answer: to };
+      (skipsReading ? answered : readable)(verb);
+      if (!skipsReading && outlet.isOn() === (to === "on") && !outlet.oldOff) return { did: "already", answer: to };
       await permit.gate();
       if (clock.mono() < (outlet.busyUntil ?? Number.NEGATIVE_INFINITY))
         throw new DeviceError("LO_BMC_BUSY", { target: outlet.name, operation: verb, effect: "none" }, "the device is busy: HTTP 429");
@@ -52,12 +56,12 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
     return {
       name: outlet.name,
       async state() {
-        answered("state");
+        readable("state");
         if (outlet.oldOff) return { state: "unknown", seems: "off", raw: "off, reported long ago" };
         const state = outlet.unsure ? "unknown" : outlet.isOn() ? "on" : "off";
         return { state, raw: state };
       },
-      on: (permit) => write(permit, "on"),
+      on: (permit, options) => write(permit, "on", options?.skipsReading),
       off: (permit) => write(permit, "off"),
       async watts() {
         answered("watts");

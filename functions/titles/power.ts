@@ -84,6 +84,7 @@ export const powerTitles: TitleTable = {
     "see that it has no power": "Check that the machine has no power",
     "its outlets confirm it": "Wait for the outlets to confirm the power state",
     "forget what its drill has shown of its outlets": "Mark the outlets as unverified",
+    "see whether {text} is unreadable before it is {text}": "Check whether $1 is unreadable",
     "which outlets to switch {text}": "List the outlets to turn $1",
     "which of them only seem off": "List the outlets that are not confirmed off",
     "its outlets are {text}": "Record that the outlets are $1",

@@ -48,6 +48,7 @@ export const runtimeTitles: TitleTable = {
     "make safe: {step}": "$1 (after an interruption)",
     "again: {step}": "$1 (again)",
     "once more: {step}": "$1 (again)",
+    "{step}, without a reading": "$1, although it cannot be read",
     "{step}, once more": "$1 (again)",
   },
 };

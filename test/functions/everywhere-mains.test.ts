@@ -1,14 +1,18 @@
 import { expect, test } from "vitest";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
-import { createIncidents, createMemoryStore, type FunctionSpec } from "#events";
+import { createIncidents, createMemoryStore, type FunctionSpec, powerCycle } from "#events";
+import { defineFunction } from "#functions/define.ts";
+import { cutMains } from "#functions/fragments/mains.ts";
 import gpuRepair from "#functions/gpu-repair.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { outletIds } from "#functions/probes/mains.ts";
 import revive from "#functions/revive.ts";
 import { crashEverywhere, createFakeWorld, type FakeMachine, type FakeMachineOptions, type Point } from "#functions/testing/mod.ts";
 import { agreeing, machine } from "./everywhere.ts";
-import { outletsOf, pi, server, serves } from "./mains-site.ts";
+import { outletOf, outletsOf, pi, server, serves } from "./mains-site.ts";
 import { guardsOf } from "./rig.ts";
+
+const cutPorts = ["inventory", "power", "mains", "drills", "os", "cluster", "restrictions"] as const;
 
 /** The points around the requests to outlets: each request itself, and what the journal says before and after an act. */
 const isAtAnAct = ({ label }: Point) => /mains.*\.(on|off)\b|append.*(intent|outcome)/.test(label);
@@ -57,6 +61,36 @@ async function everywhere(
 
 test("a machine that has only a plug is recovered once, wherever the worker is killed", () =>
   everywhere(nodeLost, "crash", pi, (box) => box.hang()));
+
+test("an outlet that cannot be read after its cut is turned on again, wherever the worker is killed", async () => {
+  const cut = defineFunction(
+    { id: "cut", on: powerCycle, acts: ["mains-off", "mains-on"], uses: cutPorts, timeout: "1h" },
+    ({ ports, step }) => cutMains(machine, step, ports).then(() => undefined),
+  );
+  const histories = await crashEverywhere(
+    cut,
+    {
+      world(clock) {
+        const world = createFakeWorld(clock, { machines: [{ name: machine, ...pi }] });
+        outletOf(world.machine(machine)).isUnreadableWhileOff = true;
+        return world;
+      },
+      ports: ({ ports }) => ({ ...ports }),
+      data: { machine },
+    },
+    ({ reason, status, world }) => {
+      const box = world.machine(machine);
+      const verbs = box.writes.map(({ verb }) => verb);
+      expect(verbs.length).toBe(new Set(verbs).size);
+      // A request that may have been sent is never repeated, so a person is asked if the crash came just before it.
+      if (status === "parked") return void expect(verbs).toEqual(["mains-off"]);
+      expect([status, verbs, outletsOf(box)]).toEqual(["failed", ["mains-off", "mains-on"], [true]]);
+      expect(reason).toContain("may have lost power");
+    },
+    { at: isAtAnAct },
+  );
+  expect(histories.filter(({ status }) => status === "failed").length).toBeGreaterThan(3);
+});
 
 test("a GPU is repaired by one cut of the mains, wherever the worker is killed", () => {
   const gpuFaults = { upTo: "mains", wait: "1m", soak: "10s", lemon: "3/30d" } as const;

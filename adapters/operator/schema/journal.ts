@@ -71,6 +71,11 @@ const blocked = z
   .exactOptional()
   .describe("the function was paused, or in a loop");
 
+const undone = z
+  .enum(["not-done", "cannot-tell"])
+  .exactOptional()
+  .describe("on a `done` entry: the run continued without this action, which did not happen, or was sent and not confirmed");
+
 /** The fields of every entry. */
 const written = {
   v: z.int(),
@@ -84,7 +89,7 @@ const written = {
 };
 
 const entryOf = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
-  z.strictObject({ is: z.literal(is), ...shape, ...titled, ...written });
+  z.strictObject({ is: z.literal(is), ...shape, ...titled, undone, ...written });
 
 export const entry = component<Titled<Entry>>()(
   "JournalEntry",

@@ -62,7 +62,7 @@ export interface Shared {
 /** The protocol of one outlet. `createOutlets` adds what all kinds share: the permit, the queue, and the checks before an act. */
 export interface Relay {
   state(signal?: AbortSignal): Promise<PowerStatus>;
-  /** Awaits the gate, sends one request, and returns the answer for evidence. `state` was called just before. */
+  /** Awaits the gate, sends one request, and returns the answer for evidence. */
   set(on: boolean, permit: Permit): Promise<string>;
   watts(signal?: AbortSignal): Promise<number | undefined>;
   deviceId(signal?: AbortSignal): Promise<string | undefined>;

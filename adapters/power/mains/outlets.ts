@@ -127,13 +127,14 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, login:
     throw new DeviceError("LO_BMC_IDENTITY", { target, operation, effect: "none" }, message, { hint });
   };
 
-  const act = async (wanted: "on" | "off", permit: Permit): Promise<Receipt> => {
+  const act = async (wanted: "on" | "off", permit: Permit, skipsReading = false): Promise<Receipt> => {
     admit(permit, machine, `mains-${wanted}`);
     const operation = `switch ${wanted}`;
     return turn(operation, permit.signal, async () => {
       await checkDevice(operation, permit.signal);
-      const { raw, state } = await readState(permit.signal);
-      return state === wanted ? { did: "already", answer: raw } : { did: "sent", answer: await relay.set(wanted === "on", permit) };
+      const status = skipsReading ? undefined : await readState(permit.signal);
+      if (status?.state === wanted) return { did: "already", answer: status.raw };
+      return { did: "sent", answer: await relay.set(wanted === "on", permit) };
     });
   };
 
@@ -150,7 +151,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, login:
     deviceId: read("read id", relay.deviceId),
     about: read("read settings", relay.about),
     mistakes: async (signal) => (await relay.mistakes?.(signal)) ?? [],
-    on: (permit) => act("on", permit),
+    on: (permit, options) => act("on", permit, options?.skipsReading),
     off: (permit) => act("off", permit),
   };
 }

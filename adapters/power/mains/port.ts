@@ -10,8 +10,8 @@ export interface Outlet {
   /** Identifies it in messages and step names, such as `apc 10.0.30.2 outlet 5`. */
   readonly name: string;
   state(signal?: AbortSignal): Promise<PowerStatus>;
-  /** Admits the verb `mains-on`. */
-  on(permit: Permit): Promise<Receipt>;
+  /** Admits the verb `mains-on`. With `skipsReading`, the request is sent whatever the state, for an outlet that cannot be read. */
+  on(permit: Permit, options?: { readonly skipsReading?: boolean }): Promise<Receipt>;
   /** Admits the verb `mains-off`. */
   off(permit: Permit): Promise<Receipt>;
   /** What it delivers now, or `undefined` if it has no meter. */

@@ -3,6 +3,7 @@ import { LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
 import { openObligations, switchesPower, unansweredBefore } from "../../journal-queries.ts";
 import { codeOfAct } from "../../outcome.ts";
+import { leftUndoneResult } from "../../step-titles.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
@@ -62,12 +63,14 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
 function leftUndone(context: RunContext, step: string, { mayFail }: Act): ActOutcome {
   const last = latest(context, step, "outcome");
   const hasFailed = mayFail && last?.result === "not-done" && last.sent !== false;
+  if (last?.result === "cannot-tell")
+    return { result: "left-undone", seen: "it was sent, but could not be confirmed", isUnconfirmed: true };
   return { result: "left-undone", seen: "it was not done or could not be confirmed in time", ...(hasFailed && { failure: last.seen }) };
 }
 
 /** Continues the run without the act. This is recorded, so that a resumed run does not perform the act later. */
 async function skipAct(context: RunContext, step: string, act: Act): Promise<ActOutcome> {
-  await context.journal.append({ is: "done", step, result: "left-undone" });
+  await context.journal.append({ is: "done", step, result: leftUndoneResult });
   return leftUndone(context, step, act);
 }
 

@@ -12,6 +12,7 @@ import {
   type RunSummary,
   runOfSource,
   type Titled,
+  undoneIn,
   waitsFor,
 } from "#events";
 import { sawReady } from "../../rules/journals.ts";
@@ -104,7 +105,7 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
   return groups.map((group, index) => {
     const { entries, from, name } = group;
     const last = entries.at(-1);
-    const notes = entries.flatMap(notesOf);
+    const notes = entries.flatMap((entry) => notesOf(entry, journal));
     const isOver = last?.is === "done" || last?.is === "outcome" || last?.is === "decided";
     const seen = notes.findLast(({ title }) => title === "Decision") ?? (last?.is === "asked" ? undefined : notes.at(-1));
     const proves = entries.some((entry) => entry === probe || sawReady(entry));
@@ -124,7 +125,7 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
 
 function isBookkeeping({ clears, entries, from }: Group): boolean {
   const isRoutine = (entry: OfStep): boolean =>
-    entry.is === "waiting" ? entry.reason === entry.step : entry.is === "done" && !entry.timedOut;
+    entry.is === "waiting" ? entry.reason === entry.step : entry.is === "done" && !entry.timedOut && !undoneIn(entry);
   const last = entries.at(-1);
   return last?.is === "done" && last.bookkeeping === true && !clears && last.at - from < longStepMs && entries.every(isRoutine);
 }
@@ -132,7 +133,7 @@ function isBookkeeping({ clears, entries, from }: Group): boolean {
 function kindOf({ clears, entries }: Group): StepLine["is"] {
   const has = (...kinds: Entry["is"][]) => entries.some(({ is }) => kinds.includes(is));
   const last = entries.at(-1);
-  if (last?.is === "failed") return "fault";
+  if (last && (last.is === "failed" || undoneIn(last))) return "fault";
   if (has("asked") || last?.is === "parked") return "ask";
   if (clears || has("intent", "outcome")) return "act";
   return has("waiting") ? "wait" : "look";
@@ -140,8 +141,12 @@ function kindOf({ clears, entries }: Group): StepLine["is"] {
 
 const outcomes = { done: "Done", already: "Already done", "not-done": "Not done", "cannot-tell": "Outcome unknown" };
 
-function notesOf(entry: OfStep): StepNote[] {
+const undoneTexts = { "not-done": "not done; the run continued without it", "cannot-tell": "not confirmed; it may have taken effect" };
+
+function notesOf(entry: OfStep, journal: readonly Entry[]): StepNote[] {
   const note = (title: string, text: string, more: Partial<StepNote> = {}) => [{ at: entry.at, title, text, ...more }];
+  const undone = undoneIn(entry, journal);
+  if (undone) return note(outcomes[undone], undoneTexts[undone]);
   switch (entry.is) {
     case "intent":
       return [...note("Allowed", "", { verdicts: entry.verdicts }), ...note("Action", `${actWords[entry.verb]}. Before: ${entry.before}`)];

@@ -55,6 +55,12 @@ for (const [name, kind, options] of devices) {
       expect((await open().state()).state).toBe("on");
     });
 
+    it("sends on without a reading if it is told to", async () => {
+      const { open, orders } = await start(kind, options);
+      expect((await open().on(mainsPermit("mains-on"), { skipsReading: true })).did).toBe("sent");
+      expect(orders()).toEqual([[true], []]);
+    });
+
     it("still reads on when the relay is stuck", async () => {
       const { open, relays } = await start(kind, options);
       for (const relay of relays) relay.fault = "stuck";
