@@ -1,4 +1,13 @@
-import { type ActIntent, type EventStore, type Incident, ignoreDeviceFailure, type Runs, readJournal, switchesOff } from "#events";
+import {
+  type ActIntent,
+  type EventStore,
+  type Incident,
+  ignoreDeviceFailure,
+  needlessCode,
+  type Runs,
+  readJournal,
+  switchesOff,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { noteLife, noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
@@ -89,7 +98,7 @@ export function lostGuard(
       const found = reported ?? known ?? (await confirmLost(intent.machine, ports, undefined, open));
       if (recordsLife && !known) await noteLife(intent.machine, found, ports);
       const { is, why } = found;
-      if (is === "returned") return refuse(`${why}: there is nothing to recover`);
+      if (is === "returned") return { ...refuse(`${why}: there is nothing to recover`), ...(!intent.hasCut && { code: needlessCode }) };
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
       // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.

@@ -5,6 +5,7 @@ import {
   type Entry,
   endingText,
   isObject,
+  isRecovery,
   nodeLost,
   outcomeOfRun,
   personText,
@@ -42,8 +43,11 @@ export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   if (status === "asking" || status === "parked")
     return `${name} for ${key} ${status === "asking" ? "is waiting for approval" : "is paused and needs attention"}`;
   if (!outcome) return guard !== undefined || status === "queued" ? `${name} for ${key} is waiting` : say(0, "is running");
+  if (outcome.code === "needless" && outcome.status !== "failed") return say(2, "had nothing to do");
   if (outcome.status !== "ok") return `${name} for ${key} ${endings[outcome.status]}`;
-  return outcome.code === "needless" ? say(2, "had nothing to do") : say(1, "has finished");
+  // A recovery that has acted says how. Earlier releases also ended ok, without a result, if the machine had come back by itself.
+  const mayBeIdle = !outcome.result && isRecovery(builtinTypeOf(summary.event));
+  return mayBeIdle ? `${name} for ${key} has finished` : say(1, "has finished");
 }
 
 /** `headlineOf` with the run's result, or with what holds it up. Reads nothing. */

@@ -84,7 +84,9 @@ export const isRunbook = (spec: FunctionWithTraits): boolean => !spec.own && tra
 export type TraitsById = (id: string) => Traits;
 
 export function traitsById(functions: readonly FunctionSpec[]): TraitsById {
-  const known = new Map(functions.map((spec) => [spec.id, traitsOf(spec)]));
+  // A site's replacement may do anything or nothing, so the runbook's phrases would claim too much.
+  const withoutPhrases = ({ phrases: _, ...traits }: Traits): Traits => traits;
+  const known = new Map(functions.map((spec) => [spec.id, spec.own ? withoutPhrases(traitsOf(spec)) : traitsOf(spec)]));
   return (id) => known.get(id) ?? defaultTraits;
 }
 

@@ -3,6 +3,7 @@ import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interr
 import type { Entry, Verdict } from "../../journal.ts";
 import { approvals, countRestarts, hasCut, isAttempt } from "../../journal-queries.ts";
 import { standingOrderCode } from "../../ledger.ts";
+import { needlessCode } from "../../outcome.ts";
 import { ifAnswered } from "../../readings.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
@@ -118,6 +119,7 @@ export async function judge(
   const reason = `${held.guard}: ${held.reason}`;
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
   if (held.code === standingOrderCode) throw new GuardRefusal(held.reason, false);
+  if (held.code === needlessCode) throw new RefusedError(held.reason, { code: needlessCode });
   if (held.says === "refuse") throw new GuardRefusal(`${act.verb} on ${act.machine} refused by ${reason}`, held.quarantine ?? false);
   if (held.says === "observe") {
     const planned = await runtime.planActs?.(spec.id, act.machine, journal.entries);

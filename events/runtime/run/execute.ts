@@ -7,7 +7,7 @@ import { isRecovery } from "../../incidents.ts";
 import { crashedStep, replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
-import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
+import { needlessCode, outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { unsealedEvent } from "../../secrets.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { stepTitle } from "../../step-titles.ts";
@@ -173,6 +173,8 @@ function endOfError(error: unknown): End {
   if (error instanceof RunEnd) return error.end;
   if (error instanceof RunLostError) throw error;
   const status: RunStatus = error instanceof DeniedError ? "denied" : error instanceof RefusedError ? "refused" : "failed";
+  if (error instanceof RefusedError && error.code === needlessCode)
+    return { kind: "finish", status, reason: explain(error), code: "needless" };
   return { kind: "finish", status, reason: explain(error), ...(isRejection(error) && { code: "rejected" }) };
 }
 

@@ -1,3 +1,4 @@
+import { controlPlaneLost } from "../../catalogue/cluster.ts";
 import { machineQuarantined, runFinished } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { isRecovery } from "../../incidents.ts";
@@ -82,9 +83,11 @@ export async function recordLeftovers(
   if (status === "ok" && lastStart(entries)) await endQuarantine("notBooted", runtime, name, machine);
   if (status === "ok" && entries[0]?.is === "started" && checksWhole(entries[0].event))
     await endQuarantine("failedCheck", runtime, name, machine);
-  const { aim, keeps = [] } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
+  const { aim, keeps = [], on } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
+  // A recovery that was needless has seen its machine return, unless it worked without the Kubernetes API.
+  const hasSeenOn = code !== "needless" || (on !== undefined && on !== controlPlaneLost && isBuiltinThat(isRecovery, on));
   // The run may have found the machine on, before any watcher has. An earlier power-off then explains no later one.
-  if (aim === "on" && ((status === "ok" && code !== "needless") || code === "not-booted"))
+  if (aim === "on" && ((status === "ok" && hasSeenOn) || code === "not-booted"))
     await runtime.ledger.change(machine, (now) => (now.cut?.run === name.run ? now : endCut(now, finished.position)));
   const obligations = openObligations(entries);
   const before = obligations.some(({ run }) => run !== undefined) ? inheritedRuns(entries) : [];

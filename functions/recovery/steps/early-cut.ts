@@ -1,4 +1,4 @@
-import { type Act, GateClosedError, type Observation, RefusedError, type Step } from "#events";
+import { type Act, GateClosedError, needlessCode, type Observation, RefusedError, type Step } from "#events";
 import { prefixed } from "../../fragments/steps.ts";
 import { noteMark } from "../../probes/life.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
@@ -56,7 +56,7 @@ export function whileEvidenceHolds(
       isDecided = true;
       const again = prefixed(step, `instead of an early ${name}: `);
       if ((await verifyLoss(machine, incident, again, ports, true)) === "returned")
-        throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
+        throw new RefusedError(`${machine} is Ready: there is nothing to recover`, { code: needlessCode });
       return await again.act(name, cut, options);
     },
   };

@@ -6,10 +6,11 @@ import { statusOf } from "#functions/fleet/status.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { readVersions } from "#functions/operator/machine-versions.ts";
-import { createStories } from "#functions/operator/story.ts";
+import { createStories, headlineOf } from "#functions/operator/story.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import recover from "#functions/recover.ts";
 import rollout from "#functions/rollout.ts";
+import { traitsById } from "#functions/rules/traits.ts";
 import upgrade from "#functions/upgrade.ts";
 import { lost, rack, startRig } from "#test/functions/rig.ts";
 
@@ -42,7 +43,14 @@ test("an order is told with who gave it and why, and a loss with what was seen",
 
 test("a machine that serves is not said to have been lost because somebody has ordered its recovery", async () => {
   const rig = await site();
-  expect((await rig.ended(await rig.say("recovery-requested", { machine: "gpu-02" }))).says).toBe("gpu-02 is in service");
+  expect((await rig.ended(await rig.say("recovery-requested", { machine: "gpu-02" }))).says).toBe(
+    "gpu-02 was not recovered: its Node is Ready, so it was not power-cycled. If it hangs anyway: lightsout power cycle gpu-02 --hard",
+  );
+});
+
+test("a stored recovery that names no result is not said to have recovered its machine", () => {
+  const summary = { function: "node-lost", key: "w-1", status: "finished", reason: "ok", event: { type: "node-lost" } };
+  expect(headlineOf(summary, traitsById([nodeLost]))).toBe("node-lost for w-1 has finished");
 });
 
 test("an upgrade names its versions, and one that touched nothing says so", async () => {
