@@ -1,5 +1,5 @@
 import { traitsOf } from "./attention/kinds.ts";
-import type { Attention, AttentionEntry } from "./attention/list.ts";
+import { type Attention, type AttentionEntry, byImportance } from "./attention/list.ts";
 import { type Problem, problemId } from "./attention/problem.ts";
 import { renderProblem } from "./attention/render.ts";
 import type { Clock } from "./clock.ts";
@@ -19,7 +19,7 @@ export interface LocalProblems {
   /** Replaces the problems of a source by a function that returns the current ones. */
   report(source: string, current: () => readonly LocalProblem[]): void;
   all(): (LocalProblem & { readonly since: string })[];
-  /** Adds the problems to entries of the stored list, in place of their symptoms. Of equally severe entries, the local ones come first. */
+  /** Adds the problems to entries of the stored list, in place of their symptoms. Among equally important entries, the local ones come first. */
   addTo(stored: readonly AttentionEntry[]): AttentionEntry[];
 }
 
@@ -45,9 +45,12 @@ export function createLocalProblems(clock: Clock): LocalProblems {
       const problems = all();
       const local = problems.map((problem) => ({ ...renderProblem(problem), since: problem.since }));
       const entries = [...local, ...stored.filter(({ id }) => !firstSeen.has(id))];
+      const blocking = new Set(problems.filter((problem) => problem.blocking).map(problemId));
+      // Nothing is done about a machine that is down while Lightsout itself is blocked.
+      const weighed = (entry: AttentionEntry): AttentionEntry => (blocking.has(entry.id) ? { ...entry, down: true } : entry);
       return entries
         .filter((entry) => !problems.some((problem) => explains(problem, entry)))
-        .toSorted((one, other) => rank[one.severity] - rank[other.severity]);
+        .toSorted((one, other) => byImportance(weighed(one), weighed(other)));
     },
   };
 }

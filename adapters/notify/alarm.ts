@@ -44,18 +44,23 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
 }
 
 /** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */
-function problemsOf({ hands, id, kind, machines, question, severity }: Item): Problem[] {
+function problemsOf({ actions = [], hands, id, kind, machines, parts, question, severity }: Item): Problem[] {
   const named = (isUrgent: boolean): Problem[] => {
     const prefix = isUrgent ? "urgent " : "";
+    // Failing functions share one entry, and people are notified of each.
+    const failing = kind === "function-error" ? actions.filter(({ verb }) => verb === "functions pause") : [];
+    if (failing.length > 0) return failing.map(({ target }) => ({ name: `${prefix}${kind}/${target}`, isUrgent, follows: [] }));
     if (question || machines.length === 0) return [{ name: prefix + (question?.nonce ?? id), isUrgent, follows: [] }];
     const many = `${prefix}many ${id}`;
     if (machines.length > maxMachines) return [{ name: many, isUrgent, follows: [] }];
-    return machines.map((machine) => {
+    return machines.flatMap((machine): Problem | Problem[] => {
       const follows = [many];
       if (traitsOf(kind).followsDecline) follows.push(leftAlone(machine));
-      // A failed fan alerts someone who knows of a failed supply, but not someone who has read the BMC's event.
-      if (kind === "hardware") return { name: `${id} ${machine}`, isUrgent, follows: [many, `bmc-critical ${machine}`] };
-      const name = `${prefix}${kind} ${machine}`;
+      // A failed fan alerts someone who knows of a failed supply, but not someone who has read an event that names no part.
+      if (kind === "hardware") follows.push(`bmc-critical ${machine}`);
+      const name = kind === "hardware" ? `${id} ${machine}` : `${prefix}${kind} ${machine}`;
+      // A BMC's event, its health, a diagnosis and the baseline may all report one part. Messages of earlier releases know it by `name`.
+      if (parts && !isUrgent) return parts.map((part) => ({ name: `part ${part} ${machine}`, isUrgent, follows: [...follows, name] }));
       // This entry lasts as long as a recovery does, so it also stands for a repair that has failed meanwhile.
       if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };
       if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine), `${name} needs hands`);

@@ -76,8 +76,12 @@ const handlers: Readonly<Record<Name, Handler>> = {
     ]);
     const open = entries.filter(({ severity }) => severity !== "news");
     const counts = [...Map.groupBy(machines, stateOf)].map(([state, { length }]) => `${length} ${state}`);
+    // A machine that is down reaches the attention list only after some minutes.
+    const named = new Set(open.flatMap((entry) => (entry.down ? entry.machines : [])));
+    const down = machines.filter((row) => !named.has(row.name) && row.status.states.includes("lost"));
     return [
       `${operator.site}: ${counts.join(", ") || "no machines"}.`,
+      ...statesOf(down),
       ...(frozen ? [`Frozen by ${personText(frozen.by)}: ${frozen.reason}`] : []),
       ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
       open.length === 0 ? "Nothing needs attention." : `${open.length} ${plural(open.length, "problem needs", "problems need")} attention:`,

@@ -5,6 +5,8 @@ import { type Matters, type Notification, newMatter } from "./notification.ts";
 /** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
 export const digestId = "digest";
 const maxRuns = 20_000;
+/** The digest begins with at most so many problems of machines that are down. */
+const maxDown = 3;
 
 /** Writes the digest if a morning has come since the last one. The first call only notes where the first digest begins. */
 export async function writeDigest(context: NotifierContext, last: Notification | undefined, change: Matters["change"]): Promise<void> {
@@ -25,6 +27,10 @@ export async function writeDigest(context: NotifierContext, last: Notification |
   const kWh = (saved?.kWh ?? 0) - (last.savedKWh ?? 0);
   const worth = saved?.money === undefined ? "" : `, worth ${((saved.money * kWh) / saved.kWh).toFixed(2)}`;
   const lines = [
+    ...entries
+      .filter(({ down, severity }) => down && severity !== "news")
+      .slice(0, maxDown)
+      .map(({ what }) => cut(what, 200)),
     ...(kWh > 0 ? [`Sleep saved ${kWh.toFixed(1)} kWh${worth}.`] : []),
     ...(await linesOfRuns(context, last.alarm.at)),
     ...news.map(({ what }) => cut(what, 200)),
@@ -46,8 +52,9 @@ async function linesOfRuns({ operator, placeOf }: NotifierContext, since: number
     runs.push(run);
   }
   if (runs.length === 0) return ["Lightsout had nothing to do."];
-  const endOf = (run: RunSummary) => outcomeOfRun(run)?.status;
-  const sorted = runs.toSorted((one, other) => Number(endOf(one) === "ok") - Number(endOf(other) === "ok"));
+  const endOf = (run: RunSummary) => (outcomeOfRun(run)?.code === "needless" ? "not needed" : outcomeOfRun(run)?.status);
+  const isFine = (run: RunSummary): number => Number(endOf(run) === "ok" || endOf(run) === "not needed");
+  const sorted = runs.toSorted((one, other) => isFine(one) - isFine(other));
   const lines = [...Map.groupBy(sorted, (run) => `${run.function} ${endOf(run)}`)].map(([what, some]) => {
     const machines = [...new Set(some.map(({ key }) => key))].filter((key) => placeOf(key));
     return `${some.length} × ${what}${machines.length === 0 ? "" : `: ${listed(machines)}`}`;

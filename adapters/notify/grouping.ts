@@ -55,7 +55,9 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
       const { domains = [], rack } = placeOf(machine) ?? {};
       return [...(rack === undefined ? [] : [`rack ${rack}`]), ...domains];
     });
-    const keys = [`entry ${id}`, ...(parent === undefined ? [] : [`run ${parent}`]), ...some.map((machine) => `machine ${machine}`)];
+    // The id of the failing functions' entry changes with their number.
+    const own = [`entry ${id}`, ...(kind === "function-error" ? [kind] : [])];
+    const keys = [...own, ...(parent === undefined ? [] : [`run ${parent}`]), ...some.map((machine) => `machine ${machine}`)];
     return { ...entry, what: question?.ask ?? entry.what, kind, question, keys, places: [...new Set(places)] };
   });
 }

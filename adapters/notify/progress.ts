@@ -94,7 +94,7 @@ async function readLastRun({ runs }: Notification, operator: NotifierContext["op
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
-  return { summary, isOk: end?.is === "finished" && end.status === "ok" };
+  return { summary, isOk: end?.is === "finished" && (end.status === "ok" || end.code === "needless") };
 }
 
 interface Ending extends Pick<Notification, "text" | "lines"> {

@@ -2,6 +2,7 @@ import {
   alertsRecord,
   bucketCopy,
   type Hardware,
+  isExplained,
   isSameJson,
   nextFaults,
   partFaultsRecord,
@@ -22,7 +23,7 @@ export async function recordFaults(
   const faults = reading ? nextFaults(before, { reading, now: clock.now(), isOff, alerts }) : [];
   if (isSameJson(before, faults)) return;
   // The events of a fault that has ended must not be listed in its place.
-  const ended = new Set(before.flatMap((fault) => fault.alerts ?? [])).difference(new Set(faults.flatMap((fault) => fault.alerts ?? [])));
+  const ended = new Set(alerts.filter((alert) => isExplained(alert, before) && !isExplained(alert, faults)).map(({ message }) => message));
   if (ended.size > 0)
     await alertsRecord.change(store, machine, (now) => now && { machine, alerts: now.alerts.filter(({ message }) => !ended.has(message)) });
   await partFaultsRecord.change(store, machine, () => (faults.length === 0 ? null : { machine, faults }));

@@ -14,6 +14,8 @@ export interface DiagnosedMachine {
   readonly subject: string;
   /** Set for the causes that change how other problems read. */
   readonly is: "off" | "missing-gpus" | "etcd" | "misconfigured" | "intermittent" | undefined;
+  /** The kind of part that has failed, if that is the cause. */
+  readonly part?: string | undefined;
   /** The cause as a clause. */
   readonly summary: string;
   /** The cause with its first evidence. */
@@ -190,6 +192,7 @@ function problemOf(subject: string, unsorted: Group): MergedProblem | undefined 
     what: `${isAlone ? `${first.machine} is` : `${group.length} machines are`} ${state}: ${first.summary}`,
     ...(why && { why: isAlone ? why : `${first.machine}: ${why}` }),
     machines: namesOf(group),
+    ...(first.part !== undefined && { parts: [first.part] }),
     ...first.advice,
     since: group.map(({ since }) => since).toSorted()[0] ?? first.since,
     // A machine that has just started may be about to serve.

@@ -16,6 +16,10 @@ export interface KindTraits<Kind extends string = ProblemKind> {
   readonly isHarmless?: true;
   /** Its own text does not say that the machine is down, or off, so even that diagnosis is added. */
   readonly omits?: "down" | "off";
+  /** Every machine that it names is down, whatever the store's records say. */
+  readonly isOutage?: true;
+  /** It reports an outage if one of its machines is down, although it covers no diagnosis. */
+  readonly mayBeOutage?: true;
   /** It takes the place of a sick machine's own problem, and is no less urgent. */
   readonly inheritsUrgency?: true;
   /** The work that `power on` finishes once the machine serves. */
@@ -40,9 +44,10 @@ const kinds = {
   "old-etcd": outage,
   node: outage,
   before: outage,
-  storm: outage,
+  storm: { ...outage, isOutage: true },
   blackout: {
     covers: "down",
+    isOutage: true,
     isHarmless: true,
     // biome-ignore format: one line for each kind would fill a screen
     explains: [
@@ -51,9 +56,9 @@ const kinds = {
       "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
     ],
   },
-  "late-lease": { covers: "down" },
-  down: { followsDecline: true },
-  sick: {},
+  "late-lease": { covers: "down", isOutage: true },
+  down: { followsDecline: true, mayBeOutage: true },
+  sick: { mayBeOutage: true },
 
   // Patterns in past outages
   "repeat-offender": {},
@@ -68,13 +73,13 @@ const kinds = {
   held: wait,
   behind: { ...wait, followsDecline: true },
   freeze: { ...wait, followsDecline: true },
-  hold: { followsDecline: true },
+  hold: { followsDecline: true, mayBeOutage: true },
   stranded: {},
 
   // Unfinished work
-  left: { unfinished: "cleanup" },
+  left: { unfinished: "cleanup", mayBeOutage: true },
   order: { unfinished: "request" },
-  "left-off": {},
+  "left-off": { isOutage: true },
   running: {},
   cordon: {},
   taint: {},
@@ -106,7 +111,7 @@ const kinds = {
   bmc: {},
   firmware: { explains: ["bmc"] },
   outlets: {},
-  "bmc-hands": {},
+  "bmc-hands": { mayBeOutage: true },
   "bmc-critical": {},
   "bmc-warning": {},
   "bmc-subscriptions": {},
@@ -115,7 +120,7 @@ const kinds = {
   ups: {},
   "ups-fault": {},
   "battery-off": {},
-  "battery-back": {},
+  "battery-back": { isOutage: true },
 
   // Machines that provide less than their baseline
   baseline: {},

@@ -19,6 +19,10 @@ export interface AttentionEntry {
   readonly why?: string;
   /** The affected machines. A problem that many machines share is one entry. */
   readonly machines: readonly string[];
+  /** Set if it is about machines that are down. Such entries come first among equally severe ones. */
+  readonly down?: true;
+  /** The kinds of parts that have failed, such as `drive`, if it is about nothing else. One failing part notifies people once. */
+  readonly parts?: readonly string[];
   /** The run that waits for the person's answer. */
   readonly run?: string;
   /** What a person must do at the machine, or elsewhere outside Lightsout, because no command helps before that. One sentence. */
@@ -38,7 +42,7 @@ export type NewEntry = Omit<AttentionEntry, "since"> & Partial<Pick<AttentionEnt
 
 /** The durable list of what needs a person. */
 export interface Attention {
-  /** Sorted by severity, then by age: urgent entries first, and among equals the oldest. */
+  /** Urgent entries first. Among equally severe ones, machines that are down come first, and then the oldest. */
   all(): Promise<AttentionEntry[]>;
   /** Adds an entry, or updates the one with the same id. `since` stays unless a new one is given. An unchanged entry is not written. */
   raise(entry: NewEntry): Promise<void>;
@@ -91,5 +95,9 @@ const nextOf = (now: StoredEntry | undefined, entry: NewEntry, clock: Clock): St
   since: entry.since ?? now?.since ?? new Date(clock.now()).toISOString(),
 });
 
+/** Orders entries by severity, and puts machines that are down first. */
+export const byImportance = (one: AttentionEntry, other: AttentionEntry): number =>
+  severities.indexOf(one.severity) - severities.indexOf(other.severity) || Number(!one.down) - Number(!other.down);
+
 const byUrgency = (one: AttentionEntry, other: AttentionEntry): number =>
-  severities.indexOf(one.severity) - severities.indexOf(other.severity) || Date.parse(one.since) - Date.parse(other.since);
+  byImportance(one, other) || Date.parse(one.since) - Date.parse(other.since);

@@ -5,14 +5,15 @@ import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledge
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { listed, plural } from "../words.ts";
-import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
+import { adviceForHalfInstalled, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { lightsout } from "./command.ts";
 import { leftOffByFunctions } from "./left-off.ts";
+import { lostMachines } from "./lost.ts";
 import type { Problem } from "./problem.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
-import { groupByPlace, isDown, isMissed, isOff, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
+import { groupByPlace, isDown, isMissed, isOff, mayLackPower, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
 export function problemsOfMachines(site: SiteRecords): Problem[] {
@@ -29,7 +30,7 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...removedFromCluster(site),
     ...foundOff(site, (machine) => unattended(machine) && !stopped.has(machine)),
     ...onSinceBackup(site),
-    ...lost(site, unattended, stopped),
+    ...lostMachines(site, unattended, stopped),
     // A removed machine may be unplugged.
     ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
     ...partlyCarriedOut(site),
@@ -62,7 +63,7 @@ const quarantined = (site: SiteRecords): Problem[] =>
     return {
       kind: "quarantine",
       subject: machine,
-      severity: isMissed(machine, site) ? "urgent" : "normal",
+      severity: isMissed(machine, site) || mayLackPower(machine, entry.left?.obligations, site) ? "urgent" : "normal",
       what: `${machine} is quarantined until you release it: ${quarantine.reason}`,
       machines: [machine],
       ...adviceForQuarantine(entry, site),
@@ -180,7 +181,7 @@ const marked = (site: SiteRecords): Problem[] =>
     return {
       kind: "left",
       subject: machine,
-      severity: half || (bmcLacksMains && want !== "off") ? "urgent" : "normal",
+      severity: half || (bmcLacksMains && want !== "off") || mayLackPower(machine, obligations, site) ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} ended before it could clean up`,
       machines: [machine],
@@ -259,24 +260,6 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
     commands: [lightsout("power on", machine), lightsout("power off", machine)],
   }));
   return [...ours, ...theirs];
-}
-
-function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopped: ReadonlySet<string>): Problem[] {
-  const mayBeOff = (machine: string) => site.power.get(machine)?.unproven === true && !site.attested.has(machine);
-  const gone = [...site.incidents.values()]
-    // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
-    .filter(({ ended, machine }) => (!ended || mayBeOff(machine)) && unattended(machine) && !isOff(machine, site))
-    // One that has come back sick is no longer lost. Its diagnosis lists it.
-    .filter(({ machine }) => !site.isSick?.(machine))
-    .map((incident) => ({ ...incident, since: new Date(incident.openedAt).toISOString() }));
-  return groupByPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
-    ...found,
-    severity: severityOfDown(found.machines, site),
-    what: `${who} not responding, and ${found.machines.every((name) => stopped.has(name)) ? "a run is waiting for you" : "no recovery is running"}`,
-    why: first.last ? `${first.machine}: ${first.last.why}` : first.reason,
-    ...adviceForLoss(first, site),
-    afterMs: found.machines.some((machine) => site.isObserved?.(machine)) ? 0 : patienceMs,
-  }));
 }
 
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */

@@ -33,6 +33,8 @@ export interface Problem extends Advice {
   readonly what: string;
   /** The cause, as it was observed. */
   readonly why?: string;
+  /** The kinds of parts that have failed, such as `drive`, if it is about nothing else. Problems about the same part notify once. */
+  readonly parts?: readonly string[] | undefined;
   /** The run that waits for an answer. */
   readonly run?: string;
   /** The run whose approval request is about this problem. The request's entry names this problem's machines too. */

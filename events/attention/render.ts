@@ -1,11 +1,11 @@
 import { commandText, isAction, lightsout } from "./command.ts";
-import { isProblemKind } from "./kinds.ts";
+import { isProblemKind, traitsOf } from "./kinds.ts";
 import type { NewEntry } from "./list.ts";
 import { type Problem, problemId } from "./problem.ts";
 
 /** The entry that people see for a problem. A command that is offered twice is shown once. */
 export function renderProblem(problem: Problem): NewEntry {
-  const { commands, faults, hands, kind, machines, run, severity, since, what, why } = problem;
+  const { commands, faults, hands, kind, machines, parts, run, severity, since, what, why } = problem;
   const actions = new Map(commands.filter(isAction).map((action) => [commandText(action), action]));
   return {
     id: problemId(problem),
@@ -14,6 +14,8 @@ export function renderProblem(problem: Problem): NewEntry {
     what,
     ...(why !== undefined && { why }),
     machines,
+    ...(traitsOf(kind).isOutage && machines.length > 0 && { down: true }),
+    ...(parts && { parts }),
     ...(run !== undefined && { run }),
     ...(hands !== undefined && { hands }),
     commands: [...new Set(commands.map(commandText))],

@@ -1,4 +1,6 @@
+import { nodeLost } from "../catalogue/node.ts";
 import type { Incident } from "../incidents.ts";
+import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, standingCut } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
 import type { Restored } from "../restored.ts";
@@ -55,7 +57,7 @@ export interface SiteRecords {
   readonly restored?: Restored | undefined;
   /** Machines whose work is done by others while they are down. */
   readonly covered?: ReadonlySet<string>;
-  readonly specs: readonly Pick<FunctionSpec, "id" | "aim">[];
+  readonly specs: readonly Pick<FunctionSpec, "id" | "aim" | "own">[];
   /** Entries that other parts of Lightsout have added to the list. */
   readonly raised: readonly AttentionEntry[];
   /** `undefined` if the inventory has no such machine. */
@@ -89,8 +91,25 @@ export function isLeftOff(machine: string, { ledger }: SiteRecords): boolean {
   return cut !== undefined && cut.ended !== "ok" && cut.ended !== "denied" && entry?.want !== "off" && !isAsleep(entry);
 }
 
-/** A machine that Lightsout has left off is never covered: an outage of its own making does not wait. */
-const isCovered = (machine: string, site: SiteRecords): boolean => site.covered?.has(machine) === true && !isLeftOff(machine, site);
+/** Whether a run's marks say that it may have cut a machine that is meant to serve. No reading shows that if the outlets cannot be read. */
+export function mayLackPower(machine: string, marks: readonly Obligation[] | undefined, site: SiteRecords): boolean {
+  if (!marks?.some(({ kind }) => kind === "no-mains")) return false;
+  const entry = site.ledger.get(machine);
+  return entry?.want !== "off" && !isAsleep(entry) && !site.isReady(machine);
+}
+
+/** Whether a site's own function has replaced the recovery of lost machines. */
+export const isRecoveryReplaced = ({ specs }: SiteRecords): boolean =>
+  specs.some(({ id, own }) => id === nodeLost.type && own === "replacement");
+
+/**
+ * A machine that Lightsout has left off is never covered: an outage of its own making does not wait. Nor is one that a replaced recovery
+ * has left down, because that function may never recover any machine.
+ */
+function isCovered(machine: string, site: SiteRecords): boolean {
+  if (!site.covered?.has(machine) || isLeftOff(machine, site)) return false;
+  return !isRecoveryReplaced(site) || site.runs.some(({ key }) => key === machine);
+}
 
 /** Whether the machine is down and no others do its work. That cannot wait for the morning. */
 export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(machine, site) && !isCovered(machine, site);

@@ -2,7 +2,9 @@ import {
   acceptableProblems,
   bucketCopy,
   type DescribeFaults,
+  encodeToken,
   type Fault,
+  type LedgerEntry,
   lightsout,
   listed,
   type PartKind,
@@ -26,9 +28,10 @@ const maxDescribed = 5;
 
 /** The lasting faults that BMCs report: one problem for each kind of part, whatever the number of machines. */
 export async function findFaultyParts(runtime: RuntimeContext, { diagnoses, inventory }: Ports): Promise<Problem[]> {
+  const ledger = await runtime.picture.records<LedgerEntry>("ledger");
   const records = partFaultsRecord
     .allIn(await bucketCopy(runtime.picture, "seen"))
-    .filter(({ machine }) => inventory.has(machine) && inventory.machine(machine).bmc)
+    .filter(({ machine }) => inventory.has(machine) && inventory.machine(machine).bmc && !ledger.get(encodeToken(machine))?.value.removed)
     .toSorted((one, other) => (one.machine < other.machine ? -1 : 1));
   const faults = records.flatMap(({ faults: parts, machine }) =>
     // The acceptance of a degraded part does not cover its failure.
@@ -59,6 +62,7 @@ const describe: DescribeFaults<MachineFault> = (faults) => {
   return {
     severity: "normal",
     machines,
+    parts: [part.kind],
     what: `${listed(machines)} ${plural(machines.length, "has", "have")} ${parts}`,
     why: [...described, ...more, ...[...events].map((message) => `its BMC sent: ${message}`)].join("; "),
     hands: `Check the ${noun}${part.kind === "supply" ? " and its cord" : ""}, and replace it if it is broken`,

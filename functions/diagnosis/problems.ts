@@ -41,6 +41,7 @@ function describe(one: Diagnosed): DiagnosedMachine {
     kind: plain.includes(code) ? "down" : "sick",
     subject: subject === undefined ? code : `${code}/${subject}`,
     is: classOf[code],
+    part: code === "drive-failed" || code === "part-failed" ? subject : code === "gpus-missing" ? "gpu" : undefined,
     summary,
     cause: causeText(diagnosis),
     evidence,

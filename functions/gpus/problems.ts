@@ -49,6 +49,7 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
       kind: "gpu-fault",
       subject,
       machines,
+      parts: ["gpu"],
       severity: needsRepair(first) || needsService ? "normal" : "news",
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,

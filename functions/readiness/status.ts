@@ -49,13 +49,16 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const open = problems.filter(({ severity }) => severity !== "news");
   const problem = open.find((entry) => !isDrift(entry));
   const drift = open.find(isDrift);
+  const unhealthy = surveyed && unhealthyText(surveyed, services);
   const finding = [
     !surveyed && unread.reason,
-    problem?.what,
+    // A machine that is down is listed only after some minutes, and no lesser problem may hide it meanwhile.
+    problem && (!unhealthy || problem.down || problem.severity === "urgent" ? problem.what : `${unhealthy}. ${problem.what}`),
     broken && `Lightsout cannot ${broken.task}`,
     runs?.some(waitsForPerson) && "A run is waiting for your decision",
-    freeze && `Everything is frozen: ${freeze.reason}`,
-    surveyed && findingOfFleet(surveyed, services),
+    freeze && `${unhealthy ? `${unhealthy}. ` : ""}Everything is frozen: ${freeze.reason}`,
+    unhealthy,
+    surveyed && blockedText(surveyed),
   ].find((text) => typeof text === "string");
   const headline = [finding, unprotectedText(surveyed ?? [], problem), finding === undefined && drift?.what];
 
@@ -123,11 +126,14 @@ function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
     .toSorted((one, other) => readinessStates.indexOf(other.state) - readinessStates.indexOf(one.state));
 }
 
-/** What is wrong but has not lasted long enough for the attention list. Planned work and holds are no findings. */
-function findingOfFleet(surveyed: readonly Surveyed[], services: readonly Service[]): string | undefined {
+/** Names the machines that do not serve, also before the attention list does. Planned work and holds are no findings. */
+function unhealthyText(surveyed: readonly Surveyed[], services: readonly Service[]): string | undefined {
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
   const down = surveyed.filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isPlanned(facts));
-  if (down.length > 0) return `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}`;
+  return down.length > 0 ? `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}` : undefined;
+}
+
+function blockedText(surveyed: readonly Surveyed[]): string | undefined {
   const [fault] = groupsOf(surveyed.filter(({ readiness }) => isFault(readiness)));
   return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
 }

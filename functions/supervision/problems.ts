@@ -49,8 +49,8 @@ export function functionProblems(runtime: BaseContext): ProblemSource {
         return fileProblem(name, fault, { event: byId.get(id)?.on.type, now: clock.now(), pause: pauseOf(id) }) ?? [];
       }),
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
-      ...specs.flatMap((spec) => ofFailure(spec.id, openFailure(spec, results, pauseOf(spec.id), clock.now()))),
       ...specs.flatMap((spec) => ofWarnings(spec, runWarnings, pauseOf(spec.id))),
+      ...ofFailures(specs.flatMap((spec) => openFailure(spec, results, pauseOf(spec.id), clock.now()) ?? [])),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
       ...requests.problems((run, by) => isOpen(run, refusalMs) && !pauseOf(by)?.isPaused && (pauseOf(by)?.since ?? "") <= run.updatedAt),
     ];
@@ -94,20 +94,25 @@ function ofWarnings(spec: FunctionSpec, runWarnings: RunWarnings, pause: PauseSe
   ];
 }
 
-function ofFailure(id: string, failure: OpenFailure | undefined): Problem[] {
-  if (!failure) return [];
-  const { isRepeated, last } = failure;
-  return [
-    {
-      kind: "function-error",
-      subject: id,
-      severity: "normal",
-      machines: [],
-      what: `The function ${id} ${isRepeated ? "keeps failing" : "failed"}`,
-      why: detailOf(last),
-      commands: [lightsout("show", last.run), lightsout("functions pause", id)],
-    },
-  ];
+/** So many errors are quoted in the problem of several functions. */
+const maxQuoted = 3;
+
+/** One problem for all failing functions, so that they cannot crowd out the machines. */
+function ofFailures(failures: readonly OpenFailure[]): Problem[] {
+  const newestFirst = failures.toSorted((one, other) => Date.parse(other.last.updatedAt) - Date.parse(one.last.updatedAt));
+  const [first, ...others] = newestFirst;
+  if (!first) return [];
+  const { isRepeated, last } = first;
+  const ids = newestFirst.map((failure) => failure.last.function);
+  const commands = [lightsout("show", last.run), ...ids.map((id) => lightsout("functions pause", id))];
+  const shared = { kind: "function-error", severity: "normal", machines: [], commands } as const;
+  if (others.length === 0) {
+    const what = `The function ${last.function} ${isRepeated ? "keeps failing" : "failed"}`;
+    return [{ ...shared, subject: last.function, what, why: detailOf(last) }];
+  }
+  const quoted = newestFirst.slice(0, maxQuoted).map((failure) => `${failure.last.function}: ${detailOf(failure.last)}`);
+  const why = [...quoted, ...(ids.length > maxQuoted ? ["and more: lightsout functions"] : [])].join(" · ");
+  return [{ ...shared, what: `${ids.length} functions failed: ${listed(ids)}`, why }];
 }
 
 const detailOf = ({ outcome, reason }: RunSummary): string => outcome?.detail ?? reason;

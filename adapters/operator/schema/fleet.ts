@@ -55,6 +55,8 @@ export const attentionEntry = component<AttentionEntry>()(
       what: z.string(),
       why: z.string().exactOptional().describe("additional evidence, if any"),
       machines: z.array(z.string()),
+      down: z.literal(true).exactOptional().describe("it is about machines that are down; such entries come first within their severity"),
+      parts: z.array(z.string()).exactOptional().describe("the kinds of parts that have failed, such as drive"),
       run: z.string().exactOptional().describe("the run that is waiting for approval"),
       hands: z.string().exactOptional().describe("the manual work that is needed before any command can help"),
       commands: z.array(z.string()).describe("suggested commands, most likely first"),

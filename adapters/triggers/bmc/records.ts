@@ -2,8 +2,10 @@ import {
   alertsRecord,
   type BmcAlert,
   bucketCopy,
+  commonParts,
   dayMs,
   groupByPlace,
+  isExplained,
   lightsout,
   listed,
   machineRecord,
@@ -11,6 +13,7 @@ import {
   type Problem,
   type ProblemSource,
   partFaultsRecord,
+  partOfAlert,
   type RuntimeContext,
 } from "#events";
 
@@ -43,14 +46,16 @@ export const findInBmcEvents =
       const counts = (alert: BmcAlert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
       const found = subscribed.flatMap(({ machine }) => {
         // The problem of a lasting fault quotes the events that announced it.
-        const quoted = partFaultsRecord.in(seen, machine)?.faults.flatMap((fault) => fault.alerts ?? []);
-        const alerts = alertsRecord.in(seen, machine)?.alerts.filter((alert) => counts(alert) && !quoted?.includes(alert.message)) ?? [];
-        return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
+        const faults = partFaultsRecord.in(seen, machine)?.faults ?? [];
+        const alerts = alertsRecord.in(seen, machine)?.alerts.filter((alert) => counts(alert) && !isExplained(alert, faults)) ?? [];
+        return alerts.length === 0 ? [] : { machine, alerts, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
       });
+      const alertsOf = new Map(found.map(({ alerts, machine }) => [machine, alerts]));
       return groupByPlace(`bmc-${severity}` as const, "pdu:", found, placeOf).map(({ first, kind, subject, machines }) => ({
         kind,
         subject,
         machines,
+        parts: commonParts(machines.flatMap((machine) => alertsOf.get(machine)?.map(partOfAlert) ?? [])),
         severity: severity === "critical" ? "normal" : "news",
         what:
           machines.length === 1

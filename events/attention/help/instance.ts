@@ -10,6 +10,7 @@ export const instanceHelp = {
   "function-error": {
     meaning:
       "A run of your function failed, or a built-in function keeps failing. The next success ends this, unless failures keep recurring.",
+    notes: ["All failing functions share one problem. `lightsout functions` shows the last error of each."],
     causes: "A bug in the function, or an outage of a service that it calls.",
     steps: [
       step("Read the last error", "lightsout show <run>"),

@@ -14,6 +14,17 @@ test("a faulty part that its BMC has announced does not notify again", async () 
   }
 });
 
+test("one failing part notifies once, whatever reports it and in whichever order, and another part notifies again", async () => {
+  const { pass, phones, raise } = await startPeople();
+  const report = async (id, parts) => {
+    await raise(id, { machines, parts, severity: "normal" });
+    await pass(10);
+    return phones.of("sam").length;
+  };
+  for (const id of ["sick/drive-failed/drive", "hardware/drive", "bmc-critical/worker-1"]) expect(await report(id, ["drive"])).toBe(1);
+  expect(await report("hardware/fan", ["fan"])).toBe(2);
+});
+
 describe("somebody is woken", () => {
   test("by a second power failure, although the first was answered and its message is still open", async () => {
     const { pass, phones, raise } = await startPeople({ yaml });

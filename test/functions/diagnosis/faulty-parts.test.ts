@@ -174,6 +174,23 @@ test("the events that announced a fault join its entry, and other events stay", 
   expect(await naming("supply")).toEqual([]);
 });
 
+test("taking a faulty part out is no new problem, and neither is a faulty part of a removed machine", async () => {
+  const site = await startSite();
+  const { ledger, store } = site.runtime;
+  await subscribedRecord.change(store, "a", () => ({ machine: "a" }));
+  for (const name of ["a", "b"]) site.readings[name] = faulty(part("supply", "PSU2"));
+  await site.pass(confirmed);
+  const alerts = [{ severity: "critical", message: "Power supply 2 is absent.", at: site.clock.now() }];
+  await alertsRecord.change(store, "a", () => ({ machine: "a", alerts }));
+  await ledger.change("b", (now) => ({ ...now, want: "off", removed: { run: "r" } }));
+  await site.pass(3);
+  const ofParts = async () => (await site.entries()).filter(({ parts }) => parts).map(({ id, machines, parts }) => [id, machines, parts]);
+  expect(await ofParts()).toEqual([["hardware/supply", ["a"], ["supply"]]]);
+  site.readings.a = healthy;
+  await site.pass(65);
+  expect(await ofParts()).toEqual([]);
+});
+
 test("a drive that keeps its machine from serving is listed once", async () => {
   const site = await startSite();
   site.world.machine("a").sickness.begin("dead-disk");

@@ -102,6 +102,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
       what: "4 of 10 machines in the fleet stopped responding at once, which suggests a network problem. Recovery is paused",
       why: "4 of them share switch:a, which has 5 machines",
       machines: rack.slice(0, 4),
+      down: true,
       commands: ["lightsout recover", "lightsout recover gpu-01", 'lightsout hold gpu-01 --reason "out of service"'],
       since: expect.any(String),
     },

@@ -19,6 +19,10 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
+/** Whether a machine is down that this problem would hide. */
+const hidesDown = ({ down, severity }: Board["attention"][number], machines: readonly Tile[]): boolean =>
+  !down && severity !== "urgent" && machines.some(({ lost, state }) => lost && state !== "held");
+
 /** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
 function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
   if (isOld()) return ["unknown", `No data since ${clock(now.value)}.`];
@@ -30,6 +34,7 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
   const entry = due.find((one) => !isDrift(one));
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
+    ["lost", entry && hidesDown(entry, machines) && are(({ lost, state }) => lost && state !== "held", "is down", "are down")],
     [entry ? markOfEntry(entry) : "fault", entry?.what],
     ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "is down", "are down")],
     ["ask", questions.length > 0 && `${count(questions.length, "request is", "requests are")} waiting for approval.`],
@@ -77,7 +82,7 @@ function fleetSummary({ common, machines }: Board): string {
 function sayProblems(board: Board, due: Board["attention"]): View {
   const unprotected = unprotectedText(board.machines);
   const first = due.find((entry) => !isDrift(entry)) ?? (unprotected ? undefined : due[0]);
-  if (!first || isOld()) return undefined;
+  if (!first || isOld() || hidesDown(first, board.machines)) return undefined;
   const isOneMachine = due.every(({ machines }) => machines.length === 1 && machines[0] === first.machines[0]);
   const subject = isOneMachine ? `${first.machines[0]} needs` : count(due.length, "problem needs", "problems need");
   return say(markOfEntry(first), `${subject} attention.`, `${unprotected ?? ""} ${fleetSummary(board)} ${otherViewers()}`);
