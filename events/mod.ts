@@ -233,7 +233,7 @@ export type {
   Precedence,
   RunOptions,
   Sequel,
-  Step,
+  Step as PublicStep,
 } from "./runtime/function.ts";
 export type {
   FunctionStep,
@@ -246,6 +246,8 @@ export type {
   WakeOptions,
 } from "./runtime/function-step.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
+// Built-in code gets the stricter steps under the usual name.
+export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless } from "./runtime/needless.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";

@@ -36,8 +36,8 @@ export {
   type Contender, canonical, cutsPower, DeniedError, DeviceError, type DeviceErrorCode, type Duration, defineEvent, durationPattern,
   type Effect, type EventDefinition, effectOf, explain, type FunctionSpec, GateClosedError, type Guard, type HandlerContext, humanDuration,
   type Incoming, type Intent, isDuration, isObject, isSameJson, type Json, jsonOf, type Lane, LightsoutError, messageOf, milliseconds,
-  type Observation, type Origin, type OutcomeCode, outcomeOfRun, type Permit, present, RefusedError, type RunOptions, type RunOutcome, type Step,
-  type StepResult,
+  type Observation, type Origin, type OutcomeCode, outcomeOfRun, type Permit, 
+  type PublicStep as Step, present, RefusedError, type RunOptions, type RunOutcome,type StepResult,
   type StoredCloudEvent, stableId, switchesOff, switchesOn, TerminalError, UnsupportedError,
 } from "#events";
 

@@ -1,7 +1,7 @@
 import {
   type Act,
   type ActOutcome,
-  type Approval,
+  type BuiltinApproval,
   DeniedError,
   type Json,
   milliseconds,
@@ -29,13 +29,13 @@ export type PowerCutPorts = Pick<PublicPorts, "inventory" | "power" | "mains" | 
 const bmcDrainedMs = 30_000;
 
 /** Its `plan` is added to the outlets. */
-type MoreOfQuestion = Partial<Omit<Approval, "plan">> & { readonly plan?: Readonly<Record<string, Json>> };
+type MoreOfQuestion = Pick<BuiltinApproval, "needless" | "doneWhenOvertaken"> & { readonly plan?: Readonly<Record<string, Json>> };
 
 /**
  * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard
  * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
  */
-export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: MoreOfQuestion = {}) {
+export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: MoreOfQuestion) {
   const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
     const [drill, outlets] = await Promise.all([ports.drills.of(machine), outletIds(machine, ports, signal)]);
     const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;

@@ -13,6 +13,7 @@ import { isUnlisted } from "../../unlisted.ts";
 import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
+import { neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { endIfNeedless } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
@@ -79,7 +80,8 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
     await memory.record(step, nobody);
     return nobody;
   }
-  const { ask, kinds = [], needless, outlastsEvent, plan, within } = approval;
+  const { ask, kinds = [], outlastsEvent, plan, within } = approval;
+  const needless = approval.needless === neverNeedless ? undefined : approval.needless;
   const wipes = kinds.includes("wipes");
   const question = { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) };
   const { approvals, site } = context.runtime;
