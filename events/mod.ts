@@ -247,7 +247,7 @@ export type {
 } from "./runtime/function-step.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 // Built-in code gets the stricter steps under the usual name.
-export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless } from "./runtime/needless.ts";
+export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless, resolvedIf } from "./runtime/needless.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";

@@ -17,6 +17,7 @@ export const clusterless: Cluster = {
   cordon: noCluster,
   uncordon: async () => "theirs",
   drain: noCluster,
+  previewDrain: noCluster,
   pods: async () => [],
   replicas: async () => new Map(),
   attachments: async () => [],

@@ -28,6 +28,8 @@ export interface Cluster {
    * and never deletes them by force.
    */
   drain(machine: string, options: DrainRequest, signal?: AbortSignal): Promise<DrainReport>;
+  /** What a drain would do now with each pod that it cares about. Evictions are only dry runs. Throws if the API does not decide one. */
+  previewDrain(machine: string, signal?: AbortSignal): Promise<readonly PodPreview[]>;
   /** Pods bound to the Node now, DaemonSet and mirror pods marked. */
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
   /**
@@ -320,6 +322,14 @@ export interface DrainReport {
   readonly budgets?: readonly BudgetRefusal[];
   /** Those of `left` about whose eviction the API has not decided, because it was busy or away. Absent if there are none. */
   readonly undecided?: readonly string[];
+}
+
+/** What a drain would do with a pod. */
+export interface PodPreview {
+  /** `namespace/name`. */
+  readonly pod: string;
+  /** `protected`: a PodDisruptionBudget refuses. `stays`: no drain evicts it, it is terminating, or the API refuses for another reason. */
+  readonly is: "evictable" | "protected" | "stays";
 }
 
 /** A PodDisruptionBudget's refusal to let a pod go. */

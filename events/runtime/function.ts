@@ -179,7 +179,7 @@ export interface Guard {
    * read within a second: people's orders, and whether a machine has come back.
    */
   atGate?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
-  /** The guard is asked again while its question is open. The question ends when the guard allows or refuses the act. */
+  /** The guard is asked again while its question is open. The question ends when the guard neither asks nor waits. */
   readonly withdrawsQuestions?: boolean;
   /**
    * For an act that this guard may hold back later: a test that is repeated while any guard's question about the act is open. The question

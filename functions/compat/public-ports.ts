@@ -17,7 +17,7 @@ import type { Shed } from "../fleet/shed.ts";
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
-    | "checkAccess"> {
+    | "checkAccess" | "previewDrain"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
@@ -52,5 +52,5 @@ export interface ExtendedPorts {
   readonly restrictions: PublicRestrictions;
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
     | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware"
-    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "moment">;
+    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "moment" | "unverifiedChange">;
 }

@@ -34,6 +34,7 @@ import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
 import { readLastConfigChange } from "./config-changes.ts";
+import { readUnverifiedChange, type UnverifiedChange } from "./unverified-changes.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
@@ -43,6 +44,8 @@ export interface History {
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number; readonly cause?: string | undefined }[]>;
   /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
   unfinishedUpgrades(machine: string, runs: readonly string[]): Promise<readonly string[]>;
+  /** The last upgrade, configuration change or firmware update among these runs, if it has acted and ended before its checks. */
+  unverifiedChange(machine: string, runs: readonly string[]): Promise<UnverifiedChange | undefined>;
   /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
   lastBuild(machine: string): Promise<Build | undefined>;
   /** The version of Talos that it ran then. */
@@ -185,6 +188,7 @@ export function createHistory(store: EventStore, now: () => number, clock?: Cloc
         event.data.wanted === undefined ? [] : [{ version: event.data.wanted, at: received, ...present({ cause: event.data.cause }) }],
       );
     },
+    unverifiedChange: (machine, ids) => readUnverifiedChange(machine, ids, runs, store),
     async unfinishedUpgrades(machine, ids) {
       const versionOf = async (id: string) => {
         const subject = (await runs.get(id, machine))?.subject;

@@ -1,13 +1,15 @@
-import type { Json, Step } from "#events";
+import { isDecidedByPerson, type Json, type Step } from "#events";
 
 /** A question about facts that may change while a person thinks about it. */
 export interface Question<Facts extends Json> {
   /** The names of the step that reads the facts, and of the step that asks. */
   readonly steps: { readonly read: string; readonly ask: string };
   read(signal: AbortSignal): Promise<Facts>;
-  ask(facts: Facts, name: string): Promise<unknown>;
+  ask(facts: Facts, name: string): Promise<{ readonly by: string }>;
   /** Whether an approval of `shown` also covers `now`. */
   covers(shown: Facts, now: Facts): boolean;
+  /** Whether these facts need no approval. After a withdrawn question, any others are asked about again. */
+  needsNoApproval?(now: Facts): boolean;
 }
 
 /**
@@ -17,13 +19,13 @@ export interface Question<Facts extends Json> {
  * @param found the facts, if they were read already
  */
 export async function agreedTo<Facts extends Json>(question: Question<Facts>, step: Step, found?: Facts): Promise<Facts> {
-  const { ask, covers, read, steps } = question;
+  const { ask, covers, needsNoApproval, read, steps } = question;
   let shown = found ?? (await step.read(steps.read, read));
   for (let times = 1; ; times += 1) {
     const again = times === 1 ? "" : ` (${times})`;
-    await ask(shown, `${steps.ask}${again}`);
+    const { by } = await ask(shown, `${steps.ask}${again}`);
     const now = await step.read(`${steps.read} after the answer${again}`, read);
-    if (covers(shown, now)) return now;
+    if (needsNoApproval?.(now) || (isDecidedByPerson({ who: by }) && covers(shown, now))) return now;
     shown = now;
   }
 }

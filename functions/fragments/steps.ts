@@ -1,4 +1,4 @@
-import { type Act, DeviceError, type Duration, explain, RefusedError, type Step } from "#events";
+import { type Act, type BuiltinApproval, DeviceError, type Duration, explain, type Needless, RefusedError, type Step } from "#events";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const outageAttempts = 200;
@@ -65,6 +65,12 @@ export async function untilNoObstacle(
   if (await step.until(names.wait, isClear, { every: "5s", within, planned: true })) return null;
   return await step.read(names.why, (signal) => obstacle(signal).catch(explain));
 }
+
+/** The same question, which is also withdrawn when `test` returns a true value. That has priority over the question's own test. */
+export const alsoEndedBy = (test: Needless, question: BuiltinApproval): BuiltinApproval => ({
+  ...question,
+  needless: async (signal) => (await test(signal)) || question.needless(signal),
+});
 
 /** Changes an act before it is performed, for example with a condition. */
 export type Adapt = (act: Act) => Act;

@@ -95,6 +95,12 @@ export function obeyingBattery(guard: BuiltinGuard): BuiltinGuard {
       // The run goes on as soon as the hold is released.
       return guard.name === "hold" && answer.says === "refuse" ? wait(answer.reason) : answer;
     };
-  const { atGate, check, preview } = guard;
-  return { ...guard, check: adapt(check), ...(atGate && { atGate: adapt(atGate) }), ...(preview && { preview: adapt(preview) }) };
+  const { atGate, check, preview, withdrawsQuestions = false } = guard;
+  return {
+    ...guard,
+    withdrawsQuestions,
+    check: adapt(check),
+    ...(atGate && { atGate: adapt(atGate) }),
+    ...(preview && { preview: adapt(preview) }),
+  };
 }

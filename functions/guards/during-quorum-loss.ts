@@ -2,14 +2,14 @@ import type { ActIntent, Guard } from "#events";
 import { approvalItems, childStepOf, type QuorumPlan, quorumApproval } from "../control-plane/rules/quorum-loss.ts";
 import type { Ports } from "../define.ts";
 import { restoresQuorum } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, type BuiltinGuard } from "../rules/verdict.ts";
 
 /** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
 const replaced: readonly string[] = ["maintenance", "storm", "repeat", "burst", "quorum"];
 
 /** Adapts a guard for the recovery without quorum: it is skipped, or its question counts as answered by the approval for all machines. */
 export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports, "childRuns">): BuiltinGuard {
-  const judgeWith = async (judge: Guard["check"], intent: ActIntent): Promise<Answer> => {
+  const judgeWith = async (judge: Guard["check"], intent: ActIntent): Promise<AnswerOrQuestion> => {
     if (replaced.includes(guard.name)) return allow("replaced by the guard quorum-loss");
     const answer = await judge(intent);
     if (answer.says !== "ask") return answer;
@@ -22,6 +22,12 @@ export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports,
     (judge: Guard["check"]): Guard["check"] =>
     (intent) =>
       restoresQuorum(intent) ? judgeWith(judge, intent) : judge(intent);
-  const { atGate, check, preview } = guard;
-  return { ...guard, check: adapt(check), ...(atGate && { atGate: adapt(atGate) }), ...(preview && { preview: adapt(preview) }) };
+  const { atGate, check, preview, withdrawsQuestions = false } = guard;
+  return {
+    ...guard,
+    withdrawsQuestions,
+    check: adapt(check),
+    ...(atGate && { atGate: adapt(atGate) }),
+    ...(preview && { preview: adapt(preview) }),
+  };
 }

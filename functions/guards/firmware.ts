@@ -22,7 +22,7 @@ import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
 import { changesFirmware, leftForNextBoot } from "../firmware/rules/journal.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
-import { type Answer, allow, ask, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
@@ -109,6 +109,7 @@ export function firmwareGuard(
 
   return {
     name: "firmware",
+    withdrawsQuestions: true,
     concerns: (intent) => concerns(intent) || bootsUnasked(intent),
     async check(intent) {
       const { machine, observed, planned, verb } = intent;
@@ -160,7 +161,7 @@ export function firmwareGuard(
   };
 }
 
-function askIfAbandoned(intent: ActIntent, { abandoned }: FlashRecord, otherwise: Answer): Answer {
+function askIfAbandoned(intent: ActIntent, { abandoned }: FlashRecord, otherwise: Answer): AnswerOrQuestion {
   if (otherwise.says !== "allow" || !abandoned || !bootsUnasked(intent)) return otherwise;
   const reason = `"${abandoned.name}" was stopped before it was applied, and the next boot may apply it. The machine would then return to service without a check of its firmware and BIOS settings`;
   return { ...ask(reason), about: [abandoned.name] };

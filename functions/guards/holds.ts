@@ -1,17 +1,17 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
+import type { ActIntent, LedgerEntry, Settings } from "#events";
 import { personText } from "#events";
 import { disrupts, liftsTaint, worksWithoutCluster } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
-import { allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
 
 /**
  * All actions wait during a freeze, whether it is set in the store or by the local STOP file. The file is read first, so it works even
  * while the store is down.
  */
 export function freezeGuard(options: { stopFile: () => string | undefined; settings: Pick<Settings, "freeze"> }): BuiltinGuard {
-  const check: Guard["check"] = async () => {
+  const check = async (): Promise<Answer> => {
     const stop = options.stopFile();
     if (stop !== undefined) return wait(`the STOP file ${stop} exists`);
     const freeze = await options.settings.freeze();
@@ -63,6 +63,6 @@ export function holdGuard(options: {
 
 /** Refuses actions on a quarantined machine, and runs that contradict the machine's desired power state. */
 export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): BuiltinGuard {
-  const check: Guard["check"] = async (intent) => judgeLedger(await of(intent.machine), intent);
+  const check = async (intent: ActIntent): Promise<Answer> => judgeLedger(await of(intent.machine), intent);
   return { name: "ledger", check, atGate: check };
 }

@@ -25,7 +25,7 @@ import {
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { hasBmcThatCuts } from "../rules/ladder.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { type Answer, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 import { wakesOnly } from "../rules/ways.ts";
 
 /**
@@ -95,13 +95,14 @@ export function identityGuard(options: {
   lastReported: (machine: string) => Promise<BmcIdentity | undefined>;
 }): BuiltinGuard {
   /** Outlets are used when the BMC is silent. If the inventory has only a serial, that BMC's last answer ties the Node to it. */
-  const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<Answer> => {
+  const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<AnswerOrQuestion> => {
     const last = node && machine.mains && machine.uuid === undefined ? await options.lastReported(machine.name) : undefined;
     const then = last && judgeIdentity(machine, last, node);
     return then?.says === "allow" ? allow(`${then.reason}, according to the BMC's last response`) : judgeNode(machine, node);
   };
   return {
     name: "identity",
+    withdrawsQuestions: true,
     async check(intent) {
       const machine = options.inventory.machine(intent.machine);
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
@@ -131,5 +132,5 @@ export function identityGuard(options: {
 }
 
 /** Acts that do not interrupt the machine, such as powering it on, do not need the Node to be identified. A late return does. */
-const settled = (answer: Answer, intent: ActIntent): Answer =>
+const settled = (answer: AnswerOrQuestion, intent: ActIntent): AnswerOrQuestion =>
   answer.says === "ask" && !disrupts(intent) && !returnsLate(intent) ? allow(answer.reason) : answer;

@@ -69,6 +69,7 @@ export function lostGuard(
   const notBooting = allow("nothing shows that it is booting");
   return {
     name: "lost",
+    withdrawsQuestions: true,
     interrupts(intent) {
       if (!leadsToCut(intent)) return undefined;
       const { machine } = intent;

@@ -5,19 +5,19 @@ import { agreedDrill } from "../fleet/drills.ts";
 import { bmcAnswers, outletIds, revivalFailed } from "../probes/mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
-import { type Answer, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
 /**
  * Only with `mains`. Asks for approval before turning off an outlet, unless a drill verified that it feeds the machine. For a machine with
  * a BMC it always asks, and does not turn the outlets off again until that BMC has responded.
  */
 export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): BuiltinGuard {
-  const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<Answer> => {
+  const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<AnswerOrQuestion> => {
     const agreed = on === drillRequested ? await agreedDrill(event, machine, ports.childRuns) : undefined;
     if (about.every((one) => agreed?.concerns?.includes(one))) return allow("approved as part of a drill of several machines");
     return { ...ask(`For ${machine}, ${about.join("; ")}`), about };
   };
-  const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<Answer> => {
+  const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<AnswerOrQuestion> => {
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.failedRevivalOf(name);
@@ -30,6 +30,7 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
   };
   return {
     name: "mains",
+    withdrawsQuestions: true,
     async check(intent) {
       const { first, machine, observed, verb } = intent;
       const beginsCut = first && willCut(intent, ports.inventory.machine(machine));

@@ -48,6 +48,8 @@ export function againGuard(options: {
   const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
   return {
     name: "again",
+    // An earlier power cycle stays a fact. The return of the machine ends the question through `overtakenBy`.
+    withdrawsQuestions: false,
     concerns: recovers,
     ...(options.restartedWithin && { restartedWithin: options.restartedWithin }),
     async check(intent) {

@@ -24,7 +24,7 @@ import { bootTimeout } from "../probes/lost.ts";
 import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../probes/quorum.ts";
 import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
 import { restoresQuorum } from "../rules/acts.ts";
-import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 /** At the gate every guard must answer within a second. */
 const gateMs = 700;
@@ -87,7 +87,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     return hindrance && wait(hindrance.why);
   };
 
-  const judge = async (intent: ActIntent): Promise<Answer> => {
+  const judge = async (intent: ActIntent): Promise<AnswerOrQuestion> => {
     const { machine } = intent;
     const [outage, node, all] = await Promise.all([apiOutageRecord.get(store), lastNodeRecord.get(store, machine), readRestarts(intent)]);
     const own = all.find((restart) => restart.machine === machine);
@@ -149,7 +149,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
       for (const { run } of uses) if (restarts.some((restart) => restart.run === run)) await slot.giveBack(run);
       const holder = await slot.take(intent.run);
       if (holder !== undefined) return wait(`run ${holder} recovers another control plane first`, holder);
-      let answer: Answer | undefined;
+      let answer: AnswerOrQuestion | undefined;
       try {
         answer = await judge(intent);
         return answer;

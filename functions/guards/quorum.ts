@@ -24,7 +24,7 @@ import {
 } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { type Answer, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, type AnswerOrQuestion, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 
 /** How long the control planes have to answer questions about etcd. */
@@ -48,7 +48,7 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
   // This is a separate slot, because a run that held the control-plane slot when etcd was lost keeps it until etcd is back.
   const starting = createSlot("etcd-start", options);
 
-  const judged = async (intent: ActIntent): Promise<Answer> => {
+  const judged = async (intent: ActIntent): Promise<AnswerOrQuestion> => {
     const answer = await (canAskEtcd(options) ? judgeByEtcd : judgeUnknownEtcd)(intent, options);
     if (answer.says === "allow") return answer;
     const why = answer.says === "ask" ? "etcd cannot be queried" : answer.reason;
@@ -61,6 +61,8 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
 
   return {
     name: "quorum",
+    // It asks because etcd is not configured. A reload that changes this judges the action again.
+    withdrawsQuestions: false,
     reserves: true,
     concerns: (intent) => mayStopWork(intent) || intent.verb === "bootstrap",
     preview: async (intent) => (await exemption(intent, options)) ?? (await judged(intent)),

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type ActIntent, type Clock, cached, createSlot, type Reservations, type Runs } from "#events";
 import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } from "../rules/acts.ts";
-import { type Answer, allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 
 /**
  * With replicated storage, allows one machine to be taken down at a time, and only while the storage is healthy, because a second machine
@@ -38,7 +38,7 @@ export function storageGuard(options: {
   const shown = cached(clock, () => storage.health());
 
   /** The run's own drain may be why the storage is not healthy. So only Nodes count that have gone away since the run began. */
-  const afterDrain = async ({ machine, run }: ActIntent, why: string): Promise<Answer> => {
+  const afterDrain = async ({ machine, run }: ActIntent, why: string): Promise<AnswerOrQuestion> => {
     const began = Date.parse((await options.runs.get(run))?.startedAt ?? "");
     const gone = (await options.nodes())
       .filter((other) => other.machine !== machine && other.ready !== "true" && Date.parse(other.readySince ?? "") >= began)
@@ -50,6 +50,7 @@ export function storageGuard(options: {
 
   return {
     name: "storage",
+    withdrawsQuestions: true,
     reserves: true,
     concerns: (intent) => mayStopWork(intent) && !skipsStorage(intent),
     async preview(intent) {

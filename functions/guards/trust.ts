@@ -8,6 +8,7 @@ import { allow, ask, type BuiltinGuard } from "../rules/verdict.ts";
 export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): BuiltinGuard {
   return {
     name: "trust",
+    withdrawsQuestions: true,
     async check(intent) {
       const { machine } = intent;
       const { set, inForce, why: less } = await trustNow(machine, options.settings, options.inventory, options.lapsed);

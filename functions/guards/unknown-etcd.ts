@@ -3,7 +3,7 @@ import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDevice
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
-import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, ask, wait } from "../rules/verdict.ts";
 
 /** The sources of facts about the control planes when etcd cannot be asked. */
 export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {
@@ -22,7 +22,7 @@ const missing = "Lightsout cannot query etcd: lightsout.yaml has neither talos.t
  * asked if too many of the others are known to be down. An approval is valid for half an hour, or until another control plane goes, returns
  * or restarts.
  */
-export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<Answer> {
+export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<AnswerOrQuestion> {
   const { machine } = intent;
   const all = controlPlanesOf(sources);
   if (all.length === 1 && isNameConfirmed(intent)) return allow("it is the only control plane, and an operator confirmed its name");

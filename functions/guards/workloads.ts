@@ -39,6 +39,7 @@ export function petGuard(options: {
   };
   return {
     name: "pet",
+    withdrawsQuestions: true,
     concerns: disrupts,
     async check(intent) {
       if (!disrupts(intent)) return allow("no disruption");

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import { compareIdentity, isPlaceholderUuid, sameSerial, sameUuid, serialsIn, uuidByteOrders, uuidChecksum } from "#events";
-import { type Answer, allow, ask, refuse } from "./verdict.ts";
+import { type AnswerOrQuestion, allow, ask, refuse } from "./verdict.ts";
 
 /**
  * Compares the identities that the inventory, the BMC and the Node give. Answers `ask` if the BMC and the inventory agree, but nothing
@@ -12,7 +12,7 @@ export function judgeIdentity(
   machine: Pick<Machine, "name" | "uuid" | "serial">,
   bmc: BmcIdentity,
   node: Pick<NodeView, "name" | "systemUUID"> | undefined,
-): Answer {
+): AnswerOrQuestion {
   const { name, uuid, serial } = machine;
   if (bmc.configured !== undefined) return judgeNode(machine, node, `only the configuration ties ${bmc.configured} to it`);
   const bmcUuid = bmc.uuids.find(isUsable);
@@ -60,7 +60,7 @@ export function judgeNode(
   { name, uuid }: Pick<Machine, "name" | "uuid">,
   node: Pick<NodeView, "name" | "systemUUID"> | undefined,
   without = "no BMC answers",
-): Answer {
+): AnswerOrQuestion {
   if (!node) return allow(`there is no Node to compare, and ${without}`);
   if (uuid === undefined) return untied(node, name, `${without}, and the inventory has no uuid`);
   if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${without}, and the Node reports no usable uuid`);
@@ -86,7 +86,7 @@ export function replacedBoard(
 
 const isUsable = (uuid: string) => !isPlaceholderUuid(uuid);
 
-const untied = (node: Pick<NodeView, "name">, machine: string, why: string): Answer =>
+const untied = (node: Pick<NodeView, "name">, machine: string, why: string): AnswerOrQuestion =>
   ask(`Node ${node.name} cannot be matched to ${machine}: ${why}`);
 
 /** Every serial that a BMC reports, if the BMC belongs to this machine; otherwise none. */

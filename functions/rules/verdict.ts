@@ -1,17 +1,27 @@
 import type { ActIntent, Guard, Verdict } from "#events";
 import type { GuardName, ReasonKey } from "../readiness/rules/reasons.ts";
 
-/** A guard whose objections have a class in the table of reasons. */
-export type BuiltinGuard = Guard & { readonly name: GuardName };
+/** A guard's verdict, which may be a question to a person. */
+export type AnswerOrQuestion = Omit<Verdict, "guard">;
 
-export type Answer = Omit<Verdict, "guard">;
+/** A verdict that asks nobody. */
+export type Answer = Omit<AnswerOrQuestion, "says"> & { readonly says: Exclude<Verdict["says"], "ask"> };
+
+/**
+ * A guard whose objections have a class in the table of reasons. If it can ask, it must say whether its questions are withdrawn when
+ * their reason ends. Choose `false` if time alone would turn an unanswered question into permission.
+ */
+export type BuiltinGuard = Omit<Guard, "check"> & { readonly name: GuardName } & (
+    | { check(intent: ActIntent): Promise<Answer> }
+    | { check(intent: ActIntent): Promise<AnswerOrQuestion>; readonly withdrawsQuestions: boolean }
+  );
 
 export const allow = (reason: string): Answer => ({ says: "allow", reason });
 /** @param code tells this reason apart from the others of its guard. Readiness shows `unproven` as `identity` */
 export const refuse = (reason: string, code?: ReasonKey | "unproven"): Answer => ({ says: "refuse", ...(code && { code }), reason });
 /** @param behind the run that must end first */
 export const wait = (reason: string, behind?: string): Answer => ({ says: "wait", reason, ...(behind !== undefined && { behind }) });
-export const ask = (reason: string): Answer => ({ says: "ask", reason });
+export const ask = (reason: string): AnswerOrQuestion => ({ says: "ask", reason });
 
 /** Refuses a run that has not acted yet. A run that has acted waits, and keeps what it has set, such as a cordon. */
 export const held = (intent: Pick<ActIntent, "first">, reason: string): Answer => (intent.first ? refuse(reason) : wait(reason));

@@ -1,20 +1,12 @@
-import {
-  type BudgetRefusal,
-  type Cluster,
-  gpuFaultValue,
-  type NodeView,
-  noGpuPods,
-  type Owner,
-  type Picture,
-  type PodView,
-} from "#adapters/cluster/port.ts";
+import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
 import { admit, BusyError, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
+import { drainFake, nameOf, previewFakeDrain } from "./cluster-drain.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isEvictedByTaint, staysAttached } from "./machine.ts";
-import { addressesOf, hasDeadRuntime, notReadyOf, pressuresOf } from "./symptoms.ts";
+import { addressesOf, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
 /** A Node becomes Unknown this long after its kubelet has stopped reporting. */
@@ -95,30 +87,12 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       node.cordonedBy = undefined;
       return "ours";
     },
-    async drain(name, { deadlineMs, onBlocked, onlyOfMachine }, signal) {
+    async drain(name, request, signal) {
       const machine = withNode(name, "drain");
       machine.did.drain += 1;
-      const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror && (!onlyOfMachine || pod.ofMachine));
-      const end = clock.mono() + deadlineMs;
-      // Only the kubelet removes an evicted pod, after the runtime has stopped it.
-      const cannotEnd = () => machine.up() && (!machine.reports() || hasDeadRuntime(machine));
-      const isTerminating = (pod: FakePod) => (pod.terminating === true || cannotEnd()) && machine.pods.includes(pod);
-      const blocked = here.find((pod) => pod.blockedBy !== undefined);
-      if (blocked) await onBlocked?.(`${nameOf(blocked)} (PodDisruptionBudget ${blocked.blockedBy})`);
-      await clock.sleep(blocked ? deadlineMs : api.drainMs, signal);
-      while (here.some(isTerminating) && clock.mono() < end) await clock.sleep(1000, signal);
-      of(name, "drain");
-      const stays = here.filter((pod) => pod.blockedBy !== undefined || pod.irreplaceable !== undefined || isTerminating(pod));
-      const evicted = here.filter((pod) => !stays.includes(pod));
-      machine.pods = machine.pods.filter((pod) => !evicted.includes(pod));
-      const budgets = stays.flatMap(budgetOf);
-      return {
-        evicted: evicted.map(nameOf),
-        left: stays.map((pod) => ({ pod: nameOf(pod), why: whyItStays(pod) })),
-        irreplaceable: stays.filter((pod) => pod.irreplaceable !== undefined).map(nameOf),
-        ...(budgets.length > 0 && { budgets }),
-      };
+      return await drainFake(machine, request, { clock, api, signal, requireApi: () => of(name, "drain") });
     },
+    previewDrain: async (name) => previewFakeDrain(withNode(name, "drain")),
     async pods(name) {
       const machine = of(name, "read pods");
       machine.power();
@@ -269,21 +243,6 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   if (node.reported) return view;
   const { leaseRenewed: _none, ...bare } = view;
   return { ...bare, systemUUID: "", bootID: "", osImage: "", kubeletVersion: "", gpus: { allocatable: 0, capacity: 0 }, addresses: [] };
-}
-
-/** `namespace/name`. */
-export const nameOf = (pod: FakePod) => `${pod.namespace ?? "default"}/${pod.name}`;
-
-function budgetOf(pod: FakePod): BudgetRefusal[] {
-  const { blockedBy, name, namespace = "default", owner = name } = pod;
-  return blockedBy === undefined
-    ? []
-    : [{ pod: nameOf(pod), budget: `${namespace}/${blockedBy}`, protects: `the availability of ${owner}` }];
-}
-
-function whyItStays({ blockedBy, irreplaceable }: FakePod): string {
-  if (blockedBy !== undefined) return `PodDisruptionBudget ${blockedBy}`;
-  return irreplaceable === undefined ? "still terminating" : `irreplaceable: ${irreplaceable}`;
 }
 
 const podView = (pod: FakePod): PodView => ({

@@ -52,6 +52,7 @@ export const repairTitles: TitleTable = {
     "mains: {step}": "$1 (outlet power cycle)",
     "round {number}: {step}": "$2 (attempt $1)",
     "after the label: {step}": "$1 (after blocking GPU pods)",
+    "after the request: {step}": "$1 (after the approval request)",
     "after the wait: {step}": "$1 (after waiting for GPU jobs)",
   },
 };

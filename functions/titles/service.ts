@@ -31,6 +31,7 @@ export const serviceTitles: TitleTable = {
     untaint: "Remove the out-of-service taint",
     "find what is unknown": "Find devices that cannot be read",
     "see whether it awaits a check": "Look for a pending check",
+    "look for an unverified change": "Look for an unfinished change",
     "find its Node": "Find the Node",
     "its storage is detached": "Wait for volumes to detach",
     "what is still attached": "List attached volumes",
@@ -67,6 +68,8 @@ export const serviceTitles: TitleTable = {
     "report what was left alone": "Report skipped certificate requests",
   },
   variants: {
+    "drain {number}: {step}": "$2 (attempt $1)",
+    "unverified change: {step}": "$1 (for the unfinished change)",
     "after the uncordon: {step}": "$1 (after the uncordon)",
     "after the rejection: {step}": "$1 (after the rejected request)",
   },

@@ -141,6 +141,7 @@ test("power-on: the machine is on and proven to be back, and the cordon of the p
       "waiting "Talos is running"",
       "done "Talos is running" "running"",
       "done "what it runs now" "Talos (v1.13.9)"",
+      "done "look for an unverified change" null",
       "cleared cordon",
       "done "uncordon" "ours"",
       "finished ok",

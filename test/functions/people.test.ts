@@ -141,6 +141,16 @@ test("a person is asked about pets, both declared ones and pods", async () => {
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);
 });
 
+test("a guard's question ends when its reason does: the pet has left the machine", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine("gpu-02");
+  box.pods = [{ name: "notebook", namespace: "ada", irreplaceable: "pet" }];
+  const run = await lost(rig, "gpu-02");
+  await shows(rig, run, "Pets run on gpu-02");
+  box.pods = [];
+  expect([await rig.ended(run), box.did.off, box.isReady()]).toEqual(["ok", 1, true]);
+});
+
 test("a yes to stop one pet does not cover another one that starts before the machine goes down", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");

@@ -10,7 +10,7 @@ import { createJobs } from "./checks/jobs.ts";
 import { createKubeClient } from "./client.ts";
 import { readClockOffset } from "./clock-offset.ts";
 import { readComponents, readVersion } from "./components.ts";
-import { drain } from "./drain.ts";
+import { drain, previewDrain } from "./drain.ts";
 import { refusal } from "./failures.ts";
 import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
 import { countDraGpus, followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
@@ -118,6 +118,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
     drain: (machine, asked, signal) =>
       drain(access, machine, { ...asked, clock: options.drainClock ?? clock, everyMs: drainEvery, signal }),
+    previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     ...createAttachments(access, clock),

@@ -1,5 +1,5 @@
 import { BusyError, type Clock, DeviceError, listed } from "#events";
-import { type DrainReport, type DrainRequest, hasEnded, workloadOf } from "../port.ts";
+import { type DrainReport, type DrainRequest, hasEnded, type PodPreview, workloadOf } from "../port.ts";
 import { budgetIn, describeBudget, type Refusing } from "./budgets.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -32,6 +32,8 @@ const notAsked: Blocked = { why: "the drain timed out before evicting it", isUnd
 /** `namespace/name`. */
 export const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
 
+const holdsDrain = (pod: PodRead): boolean => !pod.daemonSet && !pod.mirror && !hasEnded(pod);
+
 /**
  * Evicts pods through the eviction API (policy/v1) until no evictable pod is left or the deadline has passed. Skips DaemonSet and mirror
  * pods, and finished pods that nobody deletes. Never evicts irreplaceable pods, but lists them in `irreplaceable` and, with the reason, in
@@ -57,7 +59,7 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
     !asked.has(pod.uid) &&
     asked.values().some((one) => workloadOf(one) === workloadOf(pod) && !one.deleting);
   for (;;) {
-    const here = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && (!onlyOfMachine || pod.ofMachine));
+    const here = pods.filter((pod) => holdsDrain(pod) && (!onlyOfMachine || pod.ofMachine));
     const kept = here.filter((pod) => whyKept(pod) !== undefined);
     const going = here.filter((pod) => whyKept(pod) === undefined && !hasReturned(pod));
     for (const pod of going) {
@@ -97,6 +99,22 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
       return pods;
     });
   }
+}
+
+/** Asks the budgets that `drain` would ask, by dry runs. */
+export async function previewDrain(access: NodeAccess, machine: string, signal: AbortSignal | undefined): Promise<PodPreview[]> {
+  const judge = async (pod: PodRead): Promise<PodPreview["is"]> => {
+    const isKept = whyKept(pod) !== undefined;
+    if (pod.deleting || (isKept && pod.irreplaceable !== "local-volume")) return "stays";
+    const blocked = await evict(access, machine, pod, signal, { dryRun: true });
+    if (blocked?.isUndecided)
+      throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: machine, operation: `evict ${nameOf(pod)}`, effect: "none" }, blocked.why);
+    if (blocked?.budget) return "protected";
+    return blocked || isKept ? "stays" : "evictable";
+  };
+  const previews: PodPreview[] = [];
+  for (const pod of (await readPods(access, machine, signal)).filter(holdsDrain)) previews.push({ pod: nameOf(pod), is: await judge(pod) });
+  return previews;
 }
 
 /** What a pod that is marked for deletion still waits for. */

@@ -13,11 +13,11 @@ import { isUnlisted } from "../../unlisted.ts";
 import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
-import { neverNeedless } from "../needless.ts";
+import { type BuiltinApproval, isResolution, type Needless, neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { endIfNeedless } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
-import { probeOnce, retryStore } from "./waits.ts";
+import { pauseOf, probeOnce, retryStore } from "./waits.ts";
 
 /** The digest of a plan. It binds a decision to exactly the plan that was shown. */
 const planDigest = (plan: Json): string => createHash("sha256").update(canonical(plan)).digest("hex").slice(0, 16);
@@ -48,6 +48,7 @@ interface Question {
   readonly wipes: boolean;
   readonly withinMs: number;
   readonly needless?: Approval["needless"];
+  readonly backsOff?: boolean | undefined;
   readonly outlastsEvent?: boolean | undefined;
 }
 
@@ -69,7 +70,11 @@ export function whomToAsk(
  * Implements `step.approve`: asks once, waits, and returns who agreed. Throws `DeniedError` on refusal or timeout, and `RefusedError` if
  * the question no longer matters.
  */
-export async function approveStep(memory: StepMemory, step: string, approval: Approval): Promise<{ by: string }> {
+export async function approveStep(
+  memory: StepMemory,
+  step: string,
+  approval: Approval & Pick<BuiltinApproval, "backsOff">,
+): Promise<{ by: string }> {
   const { context } = memory;
   // A finished approval stays finished, whatever the configuration says by now about the plan or about who may approve it.
   const before = memory.done(step);
@@ -80,15 +85,21 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
     await memory.record(step, nobody);
     return nobody;
   }
-  const { ask, kinds = [], outlastsEvent, plan, within } = approval;
-  const needless = approval.needless === neverNeedless ? undefined : approval.needless;
+  const { ask, backsOff, kinds = [], needless: test, outlastsEvent, plan, within } = approval;
+  let isResolved = false;
+  const noteResolution: Needless = async (signal) => {
+    const found = await test?.(signal);
+    isResolved = isResolution(found);
+    return found;
+  };
+  const needless = test && test !== neverNeedless ? noteResolution : undefined;
   const wipes = kinds.includes("wipes");
-  const question = { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) };
+  const question = { ask, plan, ...asked, wipes, needless, backsOff, outlastsEvent, withinMs: milliseconds(within) };
   const { approvals, site } = context.runtime;
   const isProposed = context.event.lsauto || context.event.source === proposalSource(site);
   const lacksOrderer = (isProposed || isUnlisted(context.event.lsactor)) && kinds.some((kind) => approvals[kind] === "somebody-else");
   const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
-  if (decided.who === overtaken && !approval.doneWhenOvertaken)
+  if (decided.who === overtaken && !approval.doneWhenOvertaken && !isResolved)
     throw new RefusedError(
       `${stepTitle(context.spec, step)}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
     );
@@ -170,7 +181,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
 }
 
 /** Returns the first decision on exactly this question. No answer by the deadline is a refusal, and every worker ignores later answers. */
-async function answer(context: RunContext, asked: Asked, { needless, outlastsEvent, withinMs }: Question): Promise<Decided> {
+async function answer(context: RunContext, asked: Asked, { backsOff, needless, outlastsEvent, withinMs }: Question): Promise<Decided> {
   const { bus, clock, store } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
   const entry = context.journal.entries.findLast((one) => one.is === "asked" && one.nonce === nonce);
@@ -194,7 +205,8 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };
-    await context.control.wait(Math.min(end - clock.mono(), needless ? needlessMs : withinMs));
+    const pauseMs = backsOff ? pauseOf(context, until - withinMs, needlessMs) : needlessMs;
+    await context.control.wait(Math.min(end - clock.mono(), needless ? pauseMs : withinMs));
     context.control.boundary();
   }
 }

@@ -8,7 +8,8 @@ import { ifAnswered } from "../../readings.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Act, ActIntent, Approval, Guard, Observation } from "../function.ts";
+import type { Act, ActIntent, Guard, Observation } from "../function.ts";
+import type { BuiltinApproval } from "../needless.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
 import { askToRepeat, repeatOf } from "./repeats.ts";
@@ -140,8 +141,8 @@ export async function judge(
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
-    const needless = withdrawalOf(runtime.guards, held.guard, intent);
-    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, needless, withinMs: askMs });
+    const withdrawal = withdrawalOf(runtime.guards, held.guard, intent);
+    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: ${denialText(answer)}`);
     return undefined;
   }
@@ -157,15 +158,22 @@ export async function judge(
 }
 
 /** The test that withdraws a guard's open question; `undefined` if only an answer ends it. */
-function withdrawalOf(guards: readonly Guard[], asker: string, intent: ActIntent): Approval["needless"] {
+function withdrawalOf(
+  guards: readonly Guard[],
+  asker: string,
+  intent: ActIntent,
+): Pick<BuiltinApproval, "needless" | "backsOff"> | undefined {
   const tests = guards.flatMap((guard) => guard.interrupts?.(intent) ?? []);
+  // A guard that asks is checked as rarely as one that waits. A machine that starts must be noticed at once.
+  const backsOff = tests.length === 0;
   const own = guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === asker);
-  if (own) tests.push(async () => ["allow", "refuse"].includes((await own.check(intent)).says));
+  if (own) tests.push(async () => !["ask", "wait"].includes((await own.check(intent)).says));
   if (tests.length === 0) return undefined;
-  return async (signal) => {
+  const needless = async (signal: AbortSignal): Promise<boolean> => {
     for (const test of tests) if (await ifAnswered(() => test(signal))) return true;
     return false;
   };
+  return { needless, backsOff };
 }
 
 /**

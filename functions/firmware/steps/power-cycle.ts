@@ -5,7 +5,7 @@ import { hardwareOf } from "../../fleet/drills.ts";
 import { stayOff } from "../../fragments/power.ts";
 import { type Before, noteBefore, noteBootId, proveReturned } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
-import { askIfSwitchedOff, switchOff } from "../../fragments/switch-off.ts";
+import { askWhileSwitchedOff, switchOff } from "../../fragments/switch-off.ts";
 import { switchOn } from "../../fragments/switch-on.ts";
 import { bootTimeout } from "../../probes/lost.ts";
 
@@ -20,7 +20,7 @@ export async function powerDown(machine: string, step: Step, ports: UpdatePorts)
   };
   await step.until("it is up", isUp, { every: "5s", timeout: "30s", within: bootTimeout(machine, ports) });
   const before = await noteBefore(machine, step, ports);
-  if ((await switchOff(machine, false, step, ports)).result === "already") await askIfSwitchedOff(machine, step);
+  if ((await switchOff(machine, false, step, ports)).result === "already") await askWhileSwitchedOff(machine, step, ports);
   // Some BMCs restart the host by themselves while the shutdown waits for their flash.
   const last = await noteBootId(machine, prefixed(step, "while it is off: "), ports, { unlessAway: true });
   return { ...before, bootId: last ?? before.bootId };

@@ -212,3 +212,17 @@ test("names the finalizers that keep a pod", async () => {
     ]),
   );
 });
+
+test("previews a drain by dry runs, which evict nothing", async () => {
+  const { cluster, api } = await createRack();
+  api.addPod({ name: "web-1", node: "w1", labels: web });
+  api.addPdb({ name: "web-pdb", minAvailable: 1, matchLabels: web });
+  api.addPod({ name: "bare", node: "w1", owner: "none" });
+  api.addPod({ name: "kept", node: "w1", unevictable: true });
+  api.addPod({ name: "cni", node: "w1", owner: "DaemonSet" });
+  const preview = async () => Object.fromEntries((await cluster.previewDrain("m1")).map(({ is, pod }) => [pod, is]));
+  expect(await preview()).toEqual({ "default/web-1": "protected", "default/bare": "stays", "default/kept": "stays" });
+  api.addPdb({ name: "web-pdb", minAvailable: 0, matchLabels: web });
+  expect(await preview()).toMatchObject({ "default/web-1": "evictable" });
+  expect(api.pods("w1").map(({ metadata }) => metadata.deletionTimestamp)).toEqual([undefined, undefined, undefined, undefined]);
+});
