@@ -9,12 +9,14 @@ import {
   type LedgerEntry,
   milliseconds,
   offSince,
+  powerRecord,
   type RuntimeContext,
   recordsIn,
   type Switched,
   switchesOn,
 } from "#events";
-import { isDownInBlackout } from "../blackout/records.ts";
+import { blackoutRecord } from "../blackout/records.ts";
+import { type Blackout, isInBlackout } from "../blackout/rules/blackout.ts";
 import { lastRenewal } from "../fleet/leases.ts";
 import { leftAlone } from "../fleet/restrictions.ts";
 import { bootTimeout } from "../probes/lost.ts";
@@ -157,13 +159,15 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
     const incident = await incidents.of(entry.machine);
     return incident?.state === "open" && incident.openedAt > Date.parse(entry.quarantine?.since ?? "");
   });
-  const lost = await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, sources)));
+  const blackout = outage.lost.length === 0 ? undefined : await blackoutRecord.get(sources.store);
+  const lost = await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, blackout, sources)));
   return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 
-async function hasLostPower(machine: Machine, { clock, store }: OutageSources): Promise<boolean> {
+async function hasLostPower(machine: Machine, blackout: Blackout | undefined, { clock, store }: OutageSources): Promise<boolean> {
   const off = await offSince(store, machine.name);
-  return (off !== undefined && (off.isProven || !wakesOnly(machine))) || isDownInBlackout(store, machine.name, clock.now());
+  if (off !== undefined && (off.isProven || !wakesOnly(machine))) return true;
+  return blackout !== undefined && isInBlackout(blackout, await powerRecord.get(store, machine.name), clock.now());
 }
 
 /**

@@ -1,5 +1,6 @@
 import { createServer } from "node:http";
 import { describe, expect, it } from "vitest";
+import { printable } from "#adapters/cli/mod.ts";
 import type { Fact } from "#events";
 import { finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
 import { createRig } from "./rig.ts";
@@ -88,21 +89,17 @@ describe("--wait", () => {
 
 describe("show --follow", () => {
   it("follows the run through questions and parking until it ends", async () => {
-    const { run, operator } = await createRig();
+    const lines = [];
+    const { run, operator } = await createRig({ hooks: { out: (line) => void lines.push(printable(line, { coloured: false })) } });
     operator.begin("run-1");
     operator.write("run-1", parkedFact());
-    const { follow } = operator;
-    operator.follow = async (id, onEntry) => {
-      operator.follow = follow;
-      const stop = await follow(id, onEntry);
-      setTimeout(() => operator.write("run-1", word, finishedFact()), 20);
-      return stop;
-    };
-    const { exit, out } = await run("show", "run-1", "--follow");
-    expect(exit).toBe(0);
-    expect(out).toContain("Check the machine, then report what happened");
-    expect(out.split("\n").at(-1)).toBe("00:00:02  finished ok");
-    const document = JSON.parse((await run("show", "run-1", "--follow", "--json")).out);
+    const following = run("show", "run-1", "--follow");
+    await expect.poll(() => lines.join("\n"), { timeout: 60_000 }).toContain("Check the machine, then report what happened");
+    operator.write("run-1", word, finishedFact());
+    expect((await following).exit).toBe(0);
+    expect(lines.splice(0).at(-1)).toBe("00:00:02  finished ok");
+    await run("show", "run-1", "--follow", "--json");
+    const document = JSON.parse(lines.join("\n"));
     expect(document.journal).toHaveLength(3);
   });
 
