@@ -1,14 +1,4 @@
-import {
-  builtinTypeOf,
-  configApplyRequested,
-  type Entry,
-  type EventStore,
-  firmwareUpdateRequested,
-  lastAct,
-  type Runs,
-  readJournal,
-  upgradeRequested,
-} from "#events";
+import { type ActVerb, type Entry, type EventStore, lastAct, type Runs, readJournal } from "#events";
 import { agentsIn, unappliedIn } from "../rules/journals.ts";
 
 /** A change whose run ended before it had verified the machine, with what that run noted for the comparison. */
@@ -19,13 +9,9 @@ export type UnverifiedChange = {
   readonly unapplied: readonly string[] | null;
 };
 
-const changeTypes: readonly string[] = [configApplyRequested.type, upgradeRequested.type, firmwareUpdateRequested.type];
+const changeVerbs: readonly ActVerb[] = ["upgrade", "configure", "apply-config", "flash", "set-bios"];
 
-function hasBegunChange(entries: readonly Entry[]): boolean {
-  const [start] = entries;
-  const isChange = start?.is === "started" && changeTypes.includes(builtinTypeOf(start.event));
-  return isChange && lastAct(entries, (verb) => verb !== "cordon" && verb !== "boot-once") !== undefined;
-}
+const hasBegunChange = (entries: readonly Entry[]): boolean => lastAct(entries, (verb) => changeVerbs.includes(verb)) !== undefined;
 
 /** The last such change among these runs. One that has failed its own checks is quarantined, and a person decides about it. */
 export async function readUnverifiedChange(
