@@ -184,6 +184,7 @@ export {
   type BmcAlerts,
   type BmcIdentity,
   type Disproof,
+  freshLeaseMs,
   isDistrusted,
   isPossibleDraw,
   isPowerKey,

@@ -112,6 +112,9 @@ export async function offSince(
   return seen?.state === "off" && seen.silent === undefined ? { at: Date.parse(seen.since ?? ""), isProven: !seen.unproven } : undefined;
 }
 
+/** For this long, the renewal of a Node's lease shows that its machine is on. By default, a kubelet renews it every 10 seconds. */
+export const freshLeaseMs = 15_000;
+
 type Rounds = Readonly<Record<string, string>>;
 const roundsRecord = singleRecord<Rounds>("seen", "power-rounds.now", { isHeartbeat: true });
 /** Stands for the time of a worker that has not ended its first round. It sorts before every time. */
@@ -119,8 +122,8 @@ const never = "";
 const oldestOf = (rounds: Rounds = {}): string | undefined => Object.values(rounds).toSorted()[0];
 
 /**
- * Records that a worker has read all its machines since `began` (ISO 8601). That shows how old the records are, although they are written
- * only when they change.
+ * Records that a worker has checked the power of all its machines since `began` (ISO 8601), each by its BMC or by a fresh lease. That shows
+ * how old the records are, although they are written only when they change. An idle instance also finds a failing disk by this write.
  *
  * @param workers the workers that shared the machines in this round; what others have recorded is removed
  */
@@ -138,7 +141,7 @@ export async function notePowerRound(
   });
 }
 
-/** The power of every machine has been read after this time; ISO 8601. `undefined` until each has been read once. */
+/** The power of every machine has been checked after this time; ISO 8601. `undefined` until each has been read once. */
 export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
   return oldestOf(await roundsRecord.get(store)) || undefined;
 }

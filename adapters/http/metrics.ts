@@ -70,7 +70,7 @@ function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigu
   yield ["lightsout_holds", "Active holds.", [[holds]]];
   yield [
     "lightsout_power_read_timestamp_seconds",
-    "Time since which every BMC has been polled.",
+    "Time since which the power of every machine has been checked, by its BMC or its lease.",
     readAt ? [[seconds(Date.parse(readAt))]] : [],
   ];
 }

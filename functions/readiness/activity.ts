@@ -7,6 +7,14 @@ const roundMs = 2 * 60_000;
 /** An instance with 10,000 machines reads each of them every 40 minutes. */
 const perRound = 500;
 const atOnce = 16;
+/** The power controller reads the BMC of a serving machine again within this time, so every second reading includes its activity. */
+const pauseMs = 270_000;
+
+/** The controller that reads what BMCs are doing. */
+export interface ActivityWatcher extends Controller {
+  /** Tells it that the power controller is logged in to the BMC, and will pause then. A reading that is due uses that login. */
+  beforePause(machine: string, signal: AbortSignal): Promise<void>;
+}
 
 /**
  * Reads what a recovery would read first: whether the BMC of a serving machine reports an update, a boot or other work. It stores what it
@@ -15,13 +23,21 @@ const atOnce = 16;
 export function activityController(
   runtime: RuntimeContext,
   { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
-): Controller {
+): ActivityWatcher {
   const { clock, picture, store } = runtime;
   const readAt = new Map<string, number>();
   const startedAt = clock.mono();
   const ageOf = (machine: string): number => clock.mono() - (readAt.get(machine) ?? startedAt - resyncMs);
+  const pausedAt = new Map<string, number>();
+  const isPaused = (machine: string): boolean => clock.mono() - (pausedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < pauseMs;
+  /** The machines that wait for a login of the power controller. */
+  const queued = new Set<string>();
+  const isDue = (machine: string): boolean =>
+    isPaused(machine) ? !queued.has(machine) && ageOf(machine) >= pauseMs - roundMs : ageOf(machine) >= resyncMs - roundMs / 2;
 
   const read = async (machine: string, signal: AbortSignal): Promise<void> => {
+    queued.delete(machine);
+    readAt.set(machine, clock.mono());
     const found = hindranceOfActivity(await answerOrReason(() => power.of(machine, "to-show").activity(signal)));
     if (signal.aborted) return;
     await hindranceRecord.change(store, machine, (known) => {
@@ -38,6 +54,10 @@ export function activityController(
     everyMs: roundMs,
     // The power controller makes the first contact with a BMC.
     firstAfterMs: roundMs,
+    async beforePause(machine, signal): Promise<void> {
+      pausedAt.set(machine, clock.mono());
+      if (queued.has(machine) && ageOf(machine) >= pauseMs) await read(machine, signal);
+    },
     async reconcile({ each, signal }): Promise<number | undefined> {
       const picturedCluster = cluster.seen();
       if (!picturedCluster?.reachable) return undefined;
@@ -51,11 +71,11 @@ export function activityController(
       const hindered = new Set(hindranceRecord.allIn(seen).flatMap(({ machine }) => (share.isMine(machine) ? machine : [])));
       await each([...hindered.difference(serving)], atOnce, (machine) => hindranceRecord.change(store, machine, () => null));
 
-      const due = [...serving].filter((machine) => hindered.has(machine) || ageOf(machine) >= resyncMs - roundMs / 2);
+      const due = [...serving].filter((machine) => hindered.has(machine) || isDue(machine));
       const oldest = due.toSorted((one, other) => ageOf(other) - ageOf(one)).slice(0, perRound);
       await each(oldest, atOnce, async (machine) => {
-        readAt.set(machine, clock.mono());
-        await read(machine, signal);
+        if (isPaused(machine) && !hindered.has(machine)) queued.add(machine);
+        else await read(machine, signal);
       });
       return undefined;
     },

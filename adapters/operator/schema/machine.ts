@@ -149,7 +149,9 @@ export const machineList = z.strictObject({
   machines: z.array(machineRow),
   more: z.boolean().describe("whether there is another page"),
   now: timestamp.describe("when this was read, in server time"),
-  readAt: timestamp.exactOptional().describe("every BMC has been polled since this time; absent until all have been polled once"),
+  readAt: timestamp
+    .exactOptional()
+    .describe("the BMC or the lease of every machine has been checked since this time; absent until all BMCs have been polled once"),
 });
 
 export type Trusted = Pick<MachineRow, keyof typeof trusted>;

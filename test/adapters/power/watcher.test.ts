@@ -301,3 +301,31 @@ test("a large fleet has its power read in the first round and its identities in 
   expect(await known()).toEqual({ states: 2600, identities: 2600 });
   expect(writes.filter((key) => key === powerKey("m2000"))).toHaveLength(2);
 });
+
+test("with 10,000 serving machines, a round reads a quarter of the BMCs, and each within 270 seconds", async () => {
+  const clock = createFakeTime({ turns: 0 }).clock();
+  onTestFinished(clock.kill);
+  const store = createMemoryStore({ clock });
+  const { runtime } = createWorker({ site: "test", store, clock, functions: [], ports: {}, guards: () => [] });
+  await store.kv.put("leases", "me", {}, 0);
+  const machines = Array.from({ length: 10_000 }, (_, index) => `m${index}`);
+  const readAt = new Map();
+  let [readings, longestMs] = [0, 0];
+  const of = (machine) => ({
+    async state() {
+      readings += 1;
+      longestMs = Math.max(longestMs, clock.mono() - (readAt.get(machine) ?? 0));
+      readAt.set(machine, clock.mono());
+      return { state: "on", raw: "On" };
+    },
+    identity: async () => ({ uuids: [] }),
+    capabilities: async () => new Set(),
+  });
+  const options = { power: { of }, machines: () => machines, readServing: async () => () => true };
+  runController(runtime, powerController({ ...options, runtime: { ...runtime, worker: () => "me" } }));
+  await clock.sleep(270_000);
+  readings = 0;
+  await clock.sleep(300_000);
+  expect(readings).toBeLessThanOrEqual(15_000);
+  expect(Math.max(longestMs, clock.mono() - Math.min(...readAt.values()))).toBeLessThanOrEqual(270_000);
+});

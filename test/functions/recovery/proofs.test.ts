@@ -30,7 +30,7 @@ async function start() {
 
 test("a BMC that reads Off while the lease is renewed is reported, and frees no volume", async () => {
   const { box, lie, partition, pass, problems, rig } = await start();
-  expect(await lie()).toBeLessThan(120);
+  expect(await lie()).toBeLessThan(300);
   await pass(180);
   expect(await problems()).toEqual(["normal unprotected"]);
   await partition(420);

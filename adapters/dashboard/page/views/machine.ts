@@ -116,7 +116,7 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDeta
     );
   };
   const details = [
-    [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `polled in the last ${age(Date.parse(list.readAt))}`],
+    [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `power checked in the last ${age(Date.parse(list.readAt))}`],
     [since("powered", tile.lamps[1]), watts(tile.watts)],
     [since("ready", tile.lamps[2])],
     [tile.pods !== undefined && count(tile.pods, "pod")],
