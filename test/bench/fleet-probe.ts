@@ -1,5 +1,6 @@
 import { Socket } from "node:dgram";
 import { monitorEventLoopDelay } from "node:perf_hooks";
+import { StatementSync } from "node:sqlite";
 
 /** Loaded into the program that `bench -- fleet` measures: answers each message with what the process has used since the last one. */
 const delay = monitorEventLoopDelay({ resolution: 5 });
@@ -26,12 +27,21 @@ Socket.prototype.send = function (this: Socket, ...given: unknown[]) {
   return Reflect.apply(send, this, given);
 };
 
+/** The embedded store syncs once for each commit. */
+let commits = 0;
+const { run } = StatementSync.prototype;
+StatementSync.prototype.run = function (this: StatementSync, ...given: unknown[]) {
+  if (given.length === 0 && this.sourceSQL === "COMMIT") commits += 1;
+  return Reflect.apply(run, this, given);
+};
+
 process.on("message", () => {
   process.send?.({
     stallMs: delay.max / 1e6,
     cpu: process.cpuUsage(),
     rss: process.memoryUsage.rss(),
     busyMs,
+    commits,
     loopMs: loopMs(),
     asked: [...asked],
   });

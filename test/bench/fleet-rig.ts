@@ -1,9 +1,9 @@
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -18,6 +18,8 @@ interface Used {
   /** Processor time of the event loop's thread: since the start, and the most between two ticks of a timer of 20 ms. */
   readonly loopMs: number;
   readonly busyMs: number;
+  /** Commits of the embedded store since the start. */
+  readonly commits: number;
   /** The ports of the BMCs that were asked. */
   readonly asked: readonly number[];
 }
@@ -31,6 +33,8 @@ interface World {
   configure(more: Readonly<Record<string, unknown>>): string;
   /** Stops the kubelets of this many machines. */
   lose(count: number): void;
+  /** What all machines together have been asked so far. */
+  requests(): Promise<Readonly<Record<"handshakes" | "calls" | "logins", number>>>;
   close(): Promise<void>;
 }
 
@@ -40,13 +44,18 @@ export async function startWorld(size: number, { talos = false } = {}): Promise<
   const world = spawn(process.execPath, [script, String(size), ...(talos ? ["talos"] : [])], {
     stdio: ["pipe", "pipe", "inherit"],
   });
+  const lines = createInterface(world.stdout);
   const line = await new Promise<string>((resolve, reject) => {
-    createInterface(world.stdout).once("line", resolve);
+    lines.once("line", resolve);
     world.once("exit", (code) => reject(new Error(`the simulated machines exited with ${code}`)));
   });
   return {
     configure: (more) => configure(folder, JSON.parse(line), more),
     lose: (count) => void world.stdin.write(`lose ${count}\n`),
+    async requests() {
+      world.stdin.write("requests\n");
+      return JSON.parse((await once(lines, "line"))[0]);
+    },
     async close() {
       world.stdin.end();
       if (world.exitCode === null) await once(world, "exit");
@@ -63,6 +72,18 @@ function probe(): string {
 
 export const thisCheckout = fileURLToPath(new URL("../..", import.meta.url));
 export const programOf = (checkout: string): string => join(checkout, "dist/config/main.js");
+
+/** Resolves the value of `--against`. */
+export function builtCheckout(path: string): string {
+  const checkout = resolve(process.env.INIT_CWD ?? "", path);
+  if (!existsSync(programOf(checkout))) throw new Error(`${checkout} is not built: run "npm run build" there`);
+  return checkout;
+}
+
+export function positive(text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`"${text}" is not a positive whole number`);
+  return Number(text);
+}
 
 /** Starts Lightsout with a configuration, as `npm run build` has made it for the package. */
 export const serve = (file: string, checkout = thisCheckout): ChildProcess =>

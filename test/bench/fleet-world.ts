@@ -1,3 +1,5 @@
+import { subscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
@@ -11,12 +13,15 @@ import { createTalosAuthority } from "#test/lab/talos-cert.ts";
 /**
  * The machines of `bench -- fleet`, in a process of their own: a BMC for each, and a cluster in which every kubelet renews its lease. Writes
  * one line with what a configuration needs, and ends with its input. A line `lose <count>` on its input stops that many kubelets.
- * With the argument `talos`, each machine also serves the Talos API, on a loopback address of its own.
+ * With the argument `talos`, each machine also serves the Talos API, on a loopback address of its own. A line `requests` is answered with
+ * what the machines have been asked so far.
  */
 const count = Number(process.argv[2]);
 const renewMs = 10_000;
 /** The node controller's node-monitor-grace-period. */
 const unknownAfterMs = 40_000;
+
+const talosPort = 50_000;
 
 const clock = systemClock;
 const hosts = Array.from({ length: count }, (_, index) => createHost({ name: `m${index + 1}`, clock }));
@@ -26,7 +31,7 @@ const authority = process.argv[3] === "talos" ? createTalosAuthority() : undefin
 const systems: TalosApi[] = [];
 for (const [index, host] of hosts.entries()) {
   const address = addressOf(index);
-  if (authority) systems.push(await createTalosApi({ host, clock, authority, address, listen: { address, port: 50_000 } }));
+  if (authority) systems.push(await createTalosApi({ host, clock, authority, address, listen: { address, port: talosPort } }));
 }
 const cluster = await createKubeApi({ hosts: [], clock });
 
@@ -64,10 +69,21 @@ const lose = (share: number) => {
   }, unknownAfterMs);
 };
 
+/** Each connection to Talos begins with a handshake. */
+let handshakes = 0;
+subscribe("net.server.socket", (message) => {
+  if ((message as { socket: Socket }).socket.localPort === talosPort) handshakes += 1;
+});
+const requests = () => ({
+  handshakes,
+  calls: systems.reduce((sum, { calls }) => sum + calls.length, 0),
+  logins: bmcs.reduce((sum, bmc) => sum + bmc.logins(), 0),
+});
+
 const machines = hosts.map(({ identity: { uuid }, name }, index) => ({ name, uuid, port: bmcs[index]?.port }));
 process.stdout.write(
   `${JSON.stringify({ machines, kubeconfig: cluster.kubeconfig, talosconfig: authority?.talosconfig(["os:admin"]) })}\n`,
 );
 createInterface(process.stdin)
-  .on("line", (line) => lose(Number(line.split(" ")[1])))
+  .on("line", (line) => (line === "requests" ? process.stdout.write(`${JSON.stringify(requests())}\n`) : lose(Number(line.split(" ")[1]))))
   .on("close", () => process.exit(0));

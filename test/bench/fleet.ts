@@ -1,15 +1,27 @@
 import type { ChildProcess } from "node:child_process";
-import { existsSync } from "node:fs";
 import { loadavg } from "node:os";
-import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { addressOf, cpuMs, list, millis, percent, programOf, serve, startWorld, thisCheckout, untilRead, used } from "./fleet-rig.ts";
+import {
+  addressOf,
+  builtCheckout,
+  cpuMs,
+  list,
+  millis,
+  percent,
+  positive,
+  serve,
+  startWorld,
+  thisCheckout,
+  untilRead,
+  used,
+} from "./fleet-rig.ts";
 
 /** One row of the results. */
 interface Row {
   readonly size: number;
   readonly talos: boolean;
+  readonly settleMs: number;
   readonly quietMs: number;
 }
 
@@ -20,22 +32,20 @@ const options = {
   against: { type: "string" },
   rows: { type: "string", default: "bmc,talos" },
   rounds: { type: "string", default: "1" },
-  /** A simulated Talos takes two more descriptors, and reading 500 takes a third of a core. */
+  /** A simulated Talos takes two more descriptors. */
   "talos-max": { type: "string", default: "500" },
+  "settle-seconds": { type: "string" },
   "quiet-seconds": { type: "string" },
 } as const;
 
-/** A little longer than the time between two readiness surveys. */
-const surveyMs = (size: number): number => 60_000 * Math.min(4, Math.max(1, size / 2500)) + 5000;
+/** In this time the BMC of every serving machine is read once, and the largest fleet has one readiness survey. */
+const cycleMs = 245_000;
+/** Until then the first identities are being read, and Talos gets a new handshake in each round. */
+const settlingMs = (size: number): number => 60_000 * Math.ceil(size / 2500);
 
 const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
 const ratio = (one: number, other: number): number => Math.round((one / other) * 100) / 100;
 const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
-
-function positive(text: string): number {
-  if (!/^[1-9]\d*$/.test(text)) throw new Error(`"${text}" is not a positive whole number`);
-  return Number(text);
-}
 
 /**
  * Lightsout itself with 100, 1,000 and 10,000 machines, each with an IPMI BMC and a Node whose lease is renewed, and in the row `talos`
@@ -44,12 +54,11 @@ function positive(text: string): number {
  */
 export async function fleet(): Promise<Record<string, number>> {
   const { positionals, values } = parseArgs({ args: process.argv.slice(3), options, allowPositionals: true });
-  const other = values.against && resolve(process.env.INIT_CWD ?? "", values.against);
-  if (other && !existsSync(programOf(other))) throw new Error(`${other} is not built: run "npm run build" there`);
+  const other = values.against && builtCheckout(values.against);
   const kinds = values.rows.split(",");
   if (kinds.some((kind) => kind !== "bmc" && kind !== "talos")) throw new Error("--rows takes bmc, talos, or bmc,talos");
   const sizes = positionals.length > 0 ? positionals.map(positive) : [100, 1000, 10_000];
-  const quiet = values["quiet-seconds"];
+  const msOf = (seconds: string | undefined, otherwise: number): number => (seconds === undefined ? otherwise : 1000 * positive(seconds));
   const rounds = positive(values.rounds);
   const talosMax = positive(values["talos-max"]);
 
@@ -59,7 +68,12 @@ export async function fleet(): Promise<Record<string, number>> {
     const prefix = talos ? "talos " : "";
     let before: { readonly size: number; readonly cost: number } | undefined;
     for (const size of new Set(sizes.map((size) => (talos ? Math.min(size, talosMax) : size)))) {
-      const row = { size, talos, quietMs: quiet === undefined ? surveyMs(size) : 1000 * positive(quiet) };
+      const row = {
+        size,
+        talos,
+        settleMs: msOf(values["settle-seconds"], settlingMs(size)),
+        quietMs: msOf(values["quiet-seconds"], cycleMs),
+      };
       const ours: Figures[] = [];
       const theirs: Figures[] = [];
       for (let round = 0; round < rounds; round += 1) {
@@ -78,7 +92,7 @@ export async function fleet(): Promise<Record<string, number>> {
 }
 
 /** Measures one checkout with new simulated machines, and prints its figures. */
-async function measure({ quietMs, size, talos }: Row, checkout: string): Promise<Figures> {
+async function measure({ quietMs, settleMs, size, talos }: Row, checkout: string): Promise<Figures> {
   const began = performance.now();
   const world = await startWorld(size, { talos });
   const file = world.configure({});
@@ -92,11 +106,11 @@ async function measure({ quietMs, size, talos }: Row, checkout: string): Promise
     await untilRead(url);
     const readMs = performance.now() - started;
 
+    await sleep(settleMs);
     const before = await used(program);
     await sleep(quietMs);
     const quiet = await used(program);
     const cpu = (cpuMs(quiet) - cpuMs(before)) / quietMs;
-    // After the quiet period, because a large fleet's identities are read only by then.
     const all = await timeLists(program, `${url}/v1/machines`);
     const page = await timeLists(program, `${url}/v1/machines?pool=default&after=m${Math.ceil(size / 2)}&limit=100`);
     const { rss } = await used(program);

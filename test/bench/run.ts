@@ -5,6 +5,7 @@ import { latency } from "./latency.ts";
 import { memory } from "./memory.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
+import { quiet } from "./quiet.ts";
 import { quietDay } from "./quiet-day.ts";
 import { report } from "./report.ts";
 import { rollout } from "./rollout.ts";
@@ -24,6 +25,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   memory,
   netboot,
   plan,
+  quiet,
   "quiet-day": quietDay,
   report,
   rollout,

@@ -26,6 +26,8 @@ export interface IpmiBmc {
   readonly serial: SerialPort;
   /** Sessions open or half open now. */
   sessions(): number;
+  /** How many logins have succeeded. */
+  logins(): number;
   /** Forgets all sessions, as a BMC does that restarted. */
   forgetSessions(): void;
   /** Also ends all sessions. */
@@ -92,6 +94,7 @@ export async function createIpmiBmc(options: {
   const kg: KeyObject | undefined = options.kg === undefined ? undefined : secretKey(options.kg);
   const lost = seededLoss(options.seed ?? 1);
   const sessions = new Map<number, BmcSession>();
+  let logins = 0;
   const taken = new Set<number>();
   const requests: IpmiRequest[] = [];
   let nextId = 0x0200_0001;
@@ -179,6 +182,7 @@ export async function createIpmiBmc(options: {
     }
     session.keys = deriveKeys(known.suite, sessionIntegrityKey(known, kg ?? password));
     session.usedAt = clock.mono();
+    logins += 1;
     return encodeRakp(tag, 0, known.consoleId, rakp4Code(known, session.keys.sik));
   };
 
@@ -258,6 +262,7 @@ export async function createIpmiBmc(options: {
     requests,
     serial: sol.serial,
     sessions: () => sessions.size,
+    logins: () => logins,
     changePassword(next) {
       password = secretKey(next);
       sessions.clear();
