@@ -67,7 +67,7 @@ test("a serving machine gets few logins and handshakes, and its power state stil
   expect(Math.max(...gapsOf(timesOf("state")))).toBeLessThanOrEqual(270);
   expect(Math.max(...gapsOf(timesOf("identity")))).toBeLessThanOrEqual(666);
   expect(Math.max(...gapsOf(timesOf("activity")))).toBeLessThanOrEqual(570);
-  expect(timesOf("presence").length).toBeOneOf([5, 6]);
+  expect(timesOf("presence").length).toBeOneOf([3, 4]);
   expect(timesOf("version")).toHaveLength(timesOf("presence").length);
   expect(Math.max(...gapsOf(timesOf("bootId")))).toBeLessThanOrEqual(33);
   expect(clock.now() - Date.parse(await powerReadSince(runtime.store))).toBeLessThanOrEqual(66_000);
@@ -151,7 +151,7 @@ test("somebody's upgrade of a serving machine that rolls back is published with 
   const { box, clock, published } = await startSite();
   box.system.running = { version: "v1.12.11", schematic: undefined };
   box.system.slots.a = box.system.running;
-  await clock.sleep(11 * minuteMs);
+  await clock.sleep(16 * minuteMs);
   installBeside(box.system, { version: "v1.13.9", schematic: undefined });
   box.system.faults.badVersions.set("v1.13.9", "crashes");
   await clock.sleep(minuteMs);
