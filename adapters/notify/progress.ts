@@ -7,6 +7,7 @@ import {
   isDecidedByPerson,
   isRecovery,
   listed,
+  noAnswer,
   personText,
   type RunSummary,
 } from "#events";
@@ -74,7 +75,10 @@ async function readDecision(
   if (next.is === "finished" && next.status === "cancelled")
     return [{ note: `Somebody cancelled ${about}.`, answersAll, knows: [leftAlone(key)] }];
   if (next.is !== "decided") return [];
-  if (!isDecidedByPerson(next)) return [{ note: `Nobody has answered ${about}.`, answersAll: false, knows: [] }];
+  if (!isDecidedByPerson(next)) {
+    const note = next.who === noAnswer ? `Nobody has answered ${about}.` : `The approval request of ${about} is no longer needed.`;
+    return [{ note, answersAll: false, knows: [] }];
+  }
   const [did, knows] = next.approved ? ["approved", approvedFor(key)] : ["declined", leftAlone(key)];
   return [{ note: `${next.who} ${did} ${about}.`, answersAll, knows: [knows] }];
 }

@@ -25,6 +25,19 @@ test("one failing part notifies once, whatever reports it and in whichever order
   expect(await report("hardware/fan", ["fan"])).toBe(2);
 });
 
+test("a request that Lightsout has withdrawn is not reported as unanswered", async () => {
+  const { pass, phones, world } = await startPeople();
+  world.machine("worker-1").pods = [{ name: "db-0", owner: "StatefulSet/db" }];
+  world.machine("worker-1").isolate();
+  await pass(9);
+  expect(labels(phones.of("sam").at(-1))).toContain("Approve");
+  world.machine("worker-1").isolate(false);
+  await pass(5);
+  const text = phones.of("sam").map(textOf).join("\n");
+  expect(text).toMatch(/The approval request of node-lost for worker-1 .* is no longer needed/);
+  expect(text).not.toContain("Nobody has answered");
+});
+
 describe("somebody is woken", () => {
   test("by a second power failure, although the first was answered and its message is still open", async () => {
     const { pass, phones, raise } = await startPeople({ yaml });
