@@ -64,7 +64,7 @@ const quarantined = (site: SiteRecords): Problem[] =>
       kind: "quarantine",
       subject: machine,
       severity: isMissed(machine, site) || mayLackPower(machine, entry.left?.obligations, site) ? "urgent" : "normal",
-      what: `${machine} is quarantined until you release it: ${quarantine.reason}`,
+      what: `${machine} is quarantined: ${quarantine.reason}`,
       machines: [machine],
       ...adviceForQuarantine(entry, site),
       since: quarantine.since,

@@ -11,10 +11,12 @@ import {
   wordFor,
 } from "#adapters/operator/port.ts";
 import {
+  builtinTypeOf,
   type Claim,
   commandText,
   humanDuration,
   lightsout,
+  nodeReturnedLate,
   outcomeOfEnd,
   outcomeText,
   personText,
@@ -221,9 +223,11 @@ const answers: Words<(found: WhyFacts) => string | undefined> = {
   "out-of-service": meantOff,
 };
 
-/** A run that only read, such as a drift check, must not hide why the machine was restarted. */
-const lastNotable = (runs: Why["runs"]): Why["runs"][number] | undefined =>
-  runs.find(({ act, summary }) => act !== undefined || summary.outcome?.status !== "ok") ?? runs[0];
+/** A run that only read, such as a drift check, must not hide why the machine was restarted. A late return outdates the failures before it. */
+const isNotable = ({ act, summary }: Why["runs"][number]): boolean =>
+  act !== undefined || summary.outcome?.status !== "ok" || builtinTypeOf(summary.event) === nodeReturnedLate.type;
+
+const lastNotable = (runs: Why["runs"]): Why["runs"][number] | undefined => runs.find(isNotable) ?? runs[0];
 
 function lastNews({ incident, left, machine, now, runs, trust }: WhyFacts, recovery: string | undefined): string {
   const [latest] = runs;

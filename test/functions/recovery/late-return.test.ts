@@ -8,14 +8,15 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import untaint from "#functions/untaint.ts";
 import { serves } from "../mains-site.ts";
 import { type Rig, startRig } from "../rig.ts";
+import { operatorOf } from "../scaling/operator.ts";
 
 const machine = "gpu-02";
 const minutes = 60_000;
 
-async function start() {
+async function start(watch = []) {
   const machines = ["gpu-01", { name: machine, gpus: 2 }, "gpu-03"];
   const functions = [nodeLost, lateReturn, untaint, powerCycle, powerOff];
-  const rig = await startRig({ machines, functions, watch: ["recovery", "late-returns"] });
+  const rig = await startRig({ machines, functions, watch: ["recovery", "late-returns", ...watch] });
   const box = rig.world.machine(machine);
   box.pods = [{ name: "db-0", owner: "StatefulSet/db" }];
   box.volumes = ["pvc-1"];
@@ -30,8 +31,8 @@ async function start() {
 }
 
 /** The machine's cable is out, and its recovery has timed out. */
-async function timedOut() {
-  const site = await start();
+async function timedOut(watch = []) {
+  const site = await start(watch);
   site.box.isolate();
   await site.rig.until("it is quarantined", site.reason);
   return site;
@@ -48,6 +49,14 @@ test.each(["auto", "ask"] as const)(
     expect(await attempts()).toHaveLength(1);
   },
 );
+
+test("the operator is not asked to release a late machine, and `why` reports its return instead of the timeout", async () => {
+  const { plugIn, rig } = await timedOut(["attention"]);
+  await rig.clock.sleep(minutes);
+  expect((await operatorOf(rig).why(machine)).answer).toMatch(/^gpu-02 is quarantined: /);
+  await plugIn();
+  expect((await operatorOf(rig).why(machine)).answer).toMatch(/^gpu-02 returned late, and is back in service/);
+});
 
 /** Sets up an obstacle, and returns a function that removes it. */
 type Obstacle = (box: FakeMachine, rig: Rig) => Promise<() => unknown> | (() => unknown);
