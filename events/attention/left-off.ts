@@ -4,6 +4,9 @@ import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
 import type { SiteRecords } from "./site.ts";
 
+/** Further machines get their commands once you have decided about these. */
+const maxWithCommands = 5;
+
 /** Machines that a function has powered off before its run ended early, one problem for each function. */
 export function leftOffByFunctions({ ledger, placeOf, power }: SiteRecords): Problem[] {
   const found = [...ledger.values()].flatMap((entry) => {
@@ -19,6 +22,7 @@ export function leftOffByFunctions({ ledger, placeOf, power }: SiteRecords): Pro
     if (!first) return [];
     const machines = group.map(({ machine }) => machine);
     const them = plural(machines.length, "it", "them");
+    const choices = machines.slice(0, maxWithCommands).flatMap((name) => [lightsout("power on", name), lightsout("power off", name)]);
     return {
       kind: "left-off",
       subject: id,
@@ -26,7 +30,7 @@ export function leftOffByFunctions({ ledger, placeOf, power }: SiteRecords): Pro
       what: `${listed(machines)} ${plural(machines.length, "is", "are")} still off: the function ${id} powered ${them} off and did not finish`,
       why: `Nothing will power ${them} on. Use power on to return a machine to service, or power off to keep it off`,
       machines,
-      commands: [lightsout("power on", first.machine), lightsout("power off", first.machine), lightsout("show", first.run)],
+      commands: [...choices, lightsout("show", first.run)],
     };
   });
 }

@@ -58,6 +58,15 @@ test.for(["power-on-requested", "power-off-requested"])("it stays listed after a
   expect(await listed()).toEqual([]);
 });
 
+test("each machine that a function has left off has its own commands", async () => {
+  const { listed, rig, send } = await start(around(failing));
+  const run = await send();
+  await rig.ended(run);
+  await rig.ended(await send("w-02"));
+  const choices = ["on w-01", "off w-01", "on w-02", "off w-02"].map((words) => `lightsout power ${words}`);
+  expect(await listed()).toMatchObject([{ machines: [machine, "w-02"], commands: [...choices, `lightsout show ${run}`] }]);
+});
+
 test("a machine whose function was cancelled is listed", async () => {
   const { listed, rig, send } = await start(around((step) => step.sleep("work", "5m")));
   const run = await send();
