@@ -47,10 +47,12 @@ export async function blackoutProblem(
   }
   const seen = await upsSeen(supplies, store);
   const obstacle = off.map((machine) => coldStartObstacle(feedsOf(machine, supplies, seen))).find(Boolean);
+  // A held or quarantined machine is listed too, although a cold start leaves it off.
+  const count = down.filter(({ power }) => readsOff(power)).length;
   return {
     ...about,
     severity: "urgent",
-    what: `The site lost power${off.length === 0 ? "" : `: ${counted(off.length, "machine")} ${plural(off.length, "is", "are")} off`}`,
+    what: `The site lost power${count === 0 ? "" : `: ${counted(count, "machine")} ${plural(count, "is", "are")} off`}`,
     why: "A cold start powers the machines on one at a time, and waits for the control planes before it starts the workers",
     ...(obstacle !== undefined && { hands: `Restore utility power first: ${obstacle}` }),
     ...(asking && { askedBy: asking.run }),

@@ -48,6 +48,14 @@ test("with everything off, storage comes first, then control planes, then worker
   expect(rig.world.violations()).toEqual([]);
 });
 
+test("the request counts a single machine in the singular", async () => {
+  const rig = await blackout(({ name }) => ({ off: name === "gpu-01" }));
+  const run = await begin(rig);
+  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+  const { ask } = (await rig.journal(run)).find((entry) => entry.is === "asked");
+  expect(ask).toBe("Power on 1 machine?");
+});
+
 test("the complete order is shown before anything is done, with the machines that are left alone", async () => {
   const rig = await blackout((machine) => (machine.name === "gpu-01" ? { off: false } : {}));
   await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "new fans" });

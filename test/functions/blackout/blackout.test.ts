@@ -86,6 +86,15 @@ test("Lightsout finds a blackout that it has not seen begin, and names the machi
   expect((await problemsOf(site))[0].hands).toContain("w-1");
 });
 
+test("a held machine counts among those that are off, although the cold start skips it", async () => {
+  const site = await startSite({ names, before: stayOff });
+  await site.cli("hold w-3 --reason fans");
+  for (const box of site.world.machines()) box.press("off");
+  await site.pass(5);
+  await expectOneProblem(site, "The site lost power: 6 machines are off");
+  expect((await site.cli("cold-start")).out).toContain("Power on 5 machines");
+});
+
 test("a site without a cluster has the same problem, until its machines are on", async () => {
   const rig = await startRig({ machines: ["a", "b", "c"], functions: [], watch: ["power", "blackout", "attention"] });
   Object.assign(rig.ports.cluster, clusterless);

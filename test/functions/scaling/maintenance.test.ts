@@ -128,6 +128,8 @@ test("the approval of a cold start covers lost mains, also where a wake asks alr
   site.world.workloads.set("train", { replicas: 1, gpus: 1 });
   const run = await site.say("cold-start-requested", {});
   expect(await agree(site, run)).toMatchObject({ asleep: ["gpu-1", "gpu-2"] });
+  const { ask } = (await site.journal(run)).find((entry) => entry.is === "asked");
+  expect(ask).toContain("Then 2 sleeping machines are woken and checked, even after a power loss.");
   await site.clock.sleep(3 * minutes);
   expect([site.on(), await site.attention()]).toEqual([[machine], [expect.stringContaining("Chassis intrusion")]]);
   site.world.workloads.set("train", { replicas: 0 });
