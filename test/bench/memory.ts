@@ -7,11 +7,11 @@ import { addressOf, list, serve, startWorld, thisCheckout, untilRead } from "./f
 const machines = 7;
 const minutes = 5;
 
-/** The peak resident memory of a process and of each of its children, in MiB. */
-function peaksOf(pid: number | string | undefined): number[] {
-  const own = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
+/** The peak resident memory (`VmHWM`) or the private memory (`RssAnon`) of a process and of each of its children, in MiB. */
+function memoryOf(pid: number | string | undefined, field: "VmHWM" | "RssAnon"): number[] {
+  const own = Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
-  return [Math.round(own), ...children.flatMap(peaksOf)];
+  return [Math.round(own), ...children.flatMap((child) => memoryOf(child, field))];
 }
 
 async function measure(hasFunction: boolean): Promise<number> {
@@ -28,8 +28,11 @@ async function measure(hasFunction: boolean): Promise<number> {
       await Promise.all([list(url), fetch(url).then((page) => page.text()), fetch(`${url}/screen/first`).then((board) => board.text())]);
       await sleep(10_000);
     }
-    const peaks = peaksOf(program.pid);
-    process.stdout.write(`${hasFunction ? "with" : "without"} a function: ${peaks.join(" + ")} MiB\n`);
+    const peaks = memoryOf(program.pid, "VmHWM");
+    const atEnd = memoryOf(program.pid, "RssAnon").join(" + ");
+    process.stdout.write(
+      `${hasFunction ? "with" : "without"} a function: ${peaks.join(" + ")} MiB at the peak, ${atEnd} MiB private at the end\n`,
+    );
     return peaks.reduce((sum, peak) => sum + peak);
   } finally {
     program.kill();

@@ -2,6 +2,7 @@ import { cli } from "./cli.ts";
 import { dashboard } from "./dashboard.ts";
 import { fleet } from "./fleet.ts";
 import { latency } from "./latency.ts";
+import { load } from "./load.ts";
 import { memory } from "./memory.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
@@ -22,6 +23,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   dashboard,
   fleet,
   latency,
+  load,
   memory,
   netboot,
   plan,

@@ -1,10 +1,13 @@
 // @module-tag peer
 
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { loadAssets } from "#adapters/dashboard/assets.ts";
+import { addressOf } from "#test/bench/fleet-rig.ts";
 import { canBoot, inBootedHost } from "#test/peers/booted-host.ts";
 import { peerFor } from "#test/peers/peer.ts";
 import { forge, version } from "./forge.ts";
@@ -18,6 +21,11 @@ const home = mkdtempSync(join(tmpdir(), "lightsout package-"));
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
 const packed = `lightsout-${version}.tgz`;
+
+const configuration = `functions: ./own
+http: { listen: "127.0.0.1:0" }
+machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }
+`;
 
 const run = (file: string, args: readonly string[], cwd = home) => runIn(cwd, file, args);
 
@@ -95,15 +103,94 @@ install /opt/node broken`,
   expect(out.get("broken")).toMatch(/lightsout.yaml:1:.*The service exited while it was starting.*exit 1/s);
 });
 
-test("it has the whole dashboard, and loads it without a warning", async () => {
-  const code = `const { loadAssets } = await import("./node_modules/lightsout/dist/adapters/dashboard/assets.js");
-    console.log([...(await loadAssets()).files.keys()].sort().join());`;
-  const { stderr, stdout } = await run(node, ["--input-type=module", "-e", code]);
-  expect([stderr, stdout.trim()]).toEqual(["", [...(await loadAssets()).files.keys()].toSorted().join()]);
+describe("served from outside node_modules, as in the container image", () => {
+  const site = join(home, "site");
+  const program = join(home, "opt/config/bin.js");
+  const imports = `import { defineEvent, defineFunction, defineMachineEvent, z } from "lightsout";\nimport * as own from "zod";`;
+  /** The handler's body is on line 4. */
+  const source = (id: string, body: string, on = `defineMachineEvent("${id}")`) =>
+    `${imports}\nexport default defineFunction({ id: "${id}", apiVersion: 2, on: ${on} }, async ({ event }) => {\n${body}\n});`;
+  const schema = "own.object({ count: z.int(), label: own.string() })";
+  const functions = {
+    parses: source("parses", 'z.string().transform(JSON.parse).parse("{");'),
+    grows: source("grows", "for (const kept = []; ; ) kept.push(Buffer.alloc(2 ** 20, 1));"),
+    counts: source(
+      "counts",
+      'return "counted " + event.data.count;',
+      `defineEvent("counts", { origin: "external", schema: ${schema}, key: () => "all" })`,
+    ),
+  };
+  let server: ChildProcess;
+  let url = "";
+  let stderr = "";
+
+  beforeAll(async () => {
+    cpSync(join(home, "node_modules/lightsout"), join(home, "opt"), { recursive: true });
+    mkdirSync(join(site, "own"), { recursive: true });
+    for (const [name, text] of Object.entries(functions)) writeFileSync(join(site, "own", `${name}.ts`), text);
+    writeFileSync(join(site, "lightsout.yaml"), `${configuration}functionLimits: { memory: 300 }\n`);
+    server = spawn(node, [program, "serve"], { cwd: site, env: { HOME: site } });
+    server.stderr?.on("data", (text) => {
+      stderr += text;
+    });
+    url = await addressOf(server).catch((error) => Promise.reject(new Error(`${error.message}\n${stderr}`)));
+  });
+
+  afterAll(async () => {
+    server.kill();
+    if (server.exitCode === null) await once(server, "exit");
+  });
+
+  /** All that the command prints, also if it fails. */
+  const emit = (...args: string[]) =>
+    runIn(site, node, [program, "emit", ...args, "--wait"], { HOME: site, LIGHTSOUT_URL: url }).then(({ stdout }) => stdout, String);
+
+  test("it has the whole dashboard, and loads it without a warning", async () => {
+    const [folder] = /assets\/\w+/.exec(await (await fetch(url)).text());
+    for (const path of (await loadAssets()).files.keys()) expect((await fetch(`${url}/${folder}/${path}`)).status, path).toBe(200);
+    expect(stderr).toBe("");
+  });
+
+  test("a function's schema may mix Lightsout's z with the site's own zod", async () => {
+    expect(await emit("counts", "count:=3", "label=a")).toContain("counted 3");
+    expect(await emit("counts", "count=three", "label=a")).toMatch(/count.*number/);
+  });
+
+  test("a function that fails in a bundled library, or passes its memory limit, is reported with its own file and line", async () => {
+    expect(await emit("parses", "machine=desk-01")).toContain("own/parses.ts:4)");
+    expect(await emit("grows", "machine=desk-01")).toMatch(/more than 300 MiB.*own\/grows\.ts:4\)/s);
+  });
 });
 
-test("it names the licence of the tables that are made from Talos's source", async () => {
-  expect((await run("cat", ["node_modules/lightsout/NOTICE"])).stdout).toContain("mozilla.org/MPL/2.0");
+test("its modules export what their sources do, share their classes, and give readable stack traces", async () => {
+  const code = `import * as main from "lightsout";
+    import * as testing from "lightsout/testing";
+    try {
+      testing.createFakeWorld(testing.createFakeTime().clock(), { machines: [] }).machine("none");
+    } catch (error) {
+      const names = [main, testing].map(Object.keys);
+      const { message } = main.z.string().safeParse(1).error.issues[0];
+      console.log(JSON.stringify({ names, message, isShared: error instanceof main.LightsoutError, stack: error.stack }));
+    }`;
+  const { stack, ...found } = JSON.parse((await run(node, ["--input-type=module", "-e", code])).stdout);
+  const sources = [await import("#functions/mod.ts"), await import("#functions/testing/mod.ts")];
+  const names = sources.map((exports) => Object.keys(exports).toSorted());
+  expect(found).toEqual({ names, message: "Invalid input: expected string, received number", isShared: true });
+
+  const [, file, line] = /^ +at \w[\w.]* .*?\((file:.*):(\d+):\d+\)$/m.exec(stack);
+  const lines = readFileSync(new URL(file), "utf8").split("\n").slice(0, Number(line));
+  expect(lines.at(-1)).toMatch(/^\s*throw new LightsoutError\("LO_UNKNOWN_MACHINE"/);
+  expect(lines.findLast((text) => text.startsWith("// "))).toBe("// functions/testing/fakes.ts");
+});
+
+test("it names the licences of the tables that are made from Talos's source, and of every bundled package", () => {
+  const shipped = (path: string) => readFileSync(join(home, "node_modules/lightsout", path), "utf8");
+  expect(shipped("NOTICE")).toContain("mozilla.org/MPL/2.0");
+  const code = globSync("dist/**/*.js", { cwd: join(home, "node_modules/lightsout") }).map(shipped);
+  const bundled = new Set(Array.from(code.join("\n").matchAll(/^\/\/ \S*node_modules\/((?:@[^/]+\/)?[^/]+)/gm), ([, name]) => name));
+  expect([...bundled]).toEqual(expect.arrayContaining(["@bufbuild/protobuf", "sonic-boom", "zod"]));
+  const sections = shipped("dist/THIRD-PARTY-LICENSES.txt").split(/^-{80}\n/m);
+  for (const name of bundled) expect(sections.find((text) => text.startsWith(`${name} `))).toMatch(/copyright/i);
 });
 
 test("it takes less than 160 MB with all packages that it needs", async () => {
@@ -124,8 +211,7 @@ test("it ships the recipes, and functions new writes one with a passing test", a
 });
 
 test("doctor loads it, reports a function that cannot be loaded, and says where the docs are", async () => {
-  const machines = "machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }";
-  writeFileSync(join(home, "lightsout.yaml"), `functions: ./own\nhttp: { listen: "127.0.0.1:0" }\n${machines}\n`);
+  writeFileSync(join(home, "lightsout.yaml"), configuration);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
   const { stdout } = await doctor();
   expect(stdout).toMatch(/functions: .*own has cold-boot, disk-ticket, nic-stuck$/m);

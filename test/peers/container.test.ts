@@ -61,12 +61,13 @@ chmod +x ${folder}/bin/docker
   );
 }
 
-/** The image that ours is built on: this Node, npm, and the few programs that the build needs. */
+/** The image that ours is built on: this Node, npm, and the few programs and libraries that the build needs. */
 const base = `node=${process.execPath}
 npm=$(dirname "$(dirname "$(realpath "$(command -v npm)")")")
 programs="/bin/sh $(command -v chmod cp env gzip ln mkdir rm tar touch) $node"
+bundler=$(ldd ${root}node_modules/@rolldown/binding-*-gnu/*.node | grep -o '=> /[^ ]*' | cut -c4-)
 mkdir ${folder}/base
-cp -rL --parents $(printf '%s\\n' $programs $(ldd $programs | grep -o '/[^ :]*') | sort -u) $npm ${folder}/base
+cp -rL --parents $(printf '%s\\n' $programs $bundler $(ldd $programs | grep -o '/[^ :]*') | sort -u) $npm ${folder}/base
 printf '#!/bin/sh\\nexec node %s/bin/npm-cli.js "$@"\\n' $npm > ${folder}/base/usr/bin/npm
 chmod +x ${folder}/base/usr/bin/npm
 mkdir -p ${folder}/base/tmp

@@ -37,7 +37,8 @@ export function withLocation(end: End, error: unknown, spec: FunctionSpec): End 
   return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${cut(end.reason, 1500)} (at ${location})` }) };
 }
 
-const product = ["adapters", "config", "events", "functions"].map((folder) =>
+/** The package has most of its code, and the libraries that it bundles, in bundle/. */
+const product = ["adapters", "bundle", "config", "events", "functions"].map((folder) =>
   fileURLToPath(new URL(`../../../${folder}/`, import.meta.url)),
 );
 
