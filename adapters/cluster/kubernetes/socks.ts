@@ -1,4 +1,4 @@
-import { SocksClient, type SocksProxy } from "socks";
+import type { SocksProxy } from "socks";
 import type { buildConnector } from "undici";
 
 /** Shorter than the timeout of a request, so that the error names the proxy. */
@@ -21,7 +21,11 @@ export function socksConnector(url: URL, startTls: buildConnector.connector, kee
   return (target, done) => {
     const hasTls = target.protocol === "https:";
     const destination = { host: target.hostname, port: Number(target.port || (hasTls ? 443 : 80)) };
-    SocksClient.createConnection({ command: "connect", proxy, destination, timeout: handshakeMs }).then(
+    // Few sites have such a proxy, so the others do not load the library.
+    const connecting = import("socks").then(({ SocksClient }) =>
+      SocksClient.createConnection({ command: "connect", proxy, destination, timeout: handshakeMs }),
+    );
+    connecting.then(
       ({ socket }) => {
         socket.setKeepAlive(true, keepAliveMs);
         if (!hasTls) return done(null, socket);
