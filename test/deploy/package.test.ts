@@ -199,7 +199,13 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 });
 
 test("the function and the tests on the page about functions compile with the types of the package", async () => {
-  expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/disk-ticket.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
+  expect(files.map(({ name }) => name)).toEqual([
+    "own/nic-stuck.ts",
+    "own/nightly-power.ts",
+    "own/disk-ticket.ts",
+    "own/nic-stuck.test.ts",
+    "own/cold-boot.ts",
+  ]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
   await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`], join(home, "own"));
 });
@@ -214,7 +220,7 @@ test("doctor loads it, reports a function that cannot be loaded, and says where 
   writeFileSync(join(home, "lightsout.yaml"), configuration);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
   const { stdout } = await doctor();
-  expect(stdout).toMatch(/functions: .*own has cold-boot, disk-ticket, nic-stuck$/m);
+  expect(stdout).toMatch(/functions: .*own has cold-boot, disk-ticket, nic-stuck, nightly-power$/m);
   expect(stdout).toContain(`config/example.yaml are in ${realpathSync(home)}/node_modules/lightsout/\n`);
   writeFileSync(join(home, "own/broken.ts"), "\nexport default {;");
   await expect(doctor()).rejects.toThrow(/✘ functions: .*broken\.ts:2: cannot be loaded/);
