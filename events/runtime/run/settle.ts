@@ -3,6 +3,7 @@ import { BusyError, explain } from "../../errors.ts";
 import { switchesPower } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
+import { switchesOff } from "../permit.ts";
 import { latest, outcome, sleepUninterrupted } from "./act-journal.ts";
 import type { Performed } from "./perform.ts";
 import { withSlot } from "./slots.ts";
@@ -31,6 +32,9 @@ export const unobserved = (error: unknown): Looked => ({
 
 /** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
 export const fewestObservations = 3;
+
+/** Most machines read Off within seconds, and their pods wait for that. So the first observations are only a second apart. */
+const quickLooks = 10;
 
 /** How long beyond its settle time an act waits for a busy API to show its effect. Nothing can cancel the run meanwhile. */
 const busyForMs = 15 * 60_000;
@@ -83,7 +87,8 @@ export async function settle(context: RunContext, act: Act, times: Times, starte
       return { is: seen.is, seen: withAnswer(seen.seen) };
     if (isOvertaken(context, act, landed))
       return { is: "cannot-tell", seen: withAnswer("it had no effect before another request took over") };
-    context.show({ status: "running", reason: `${act.verb} sent; last seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
-    await sleepUninterrupted(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
+    const everyMs = switchesOff(act.verb) && count <= quickLooks ? Math.min(times.everyMs, 1000) : times.everyMs;
+    context.show({ status: "running", reason: `${act.verb} sent; last seen: ${seen.seen}`, nextWake: clock.now() + everyMs });
+    await sleepUninterrupted(context, left > 0 ? Math.min(everyMs, left) : everyMs);
   }
 }
