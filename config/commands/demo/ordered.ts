@@ -19,7 +19,7 @@ export interface StoryResult {
   readonly evidence: readonly Evidence[];
   /** How long at least one machine was powering off, booting or installing. */
   readonly hardwareMs: number;
-  /** Time that Lightsout added to the hardware's own time, from the approval to the end. */
+  /** The rest of the time from the approval to the end. */
   readonly wasteMs: number;
 }
 
