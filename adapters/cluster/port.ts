@@ -18,7 +18,7 @@ export interface Cluster {
   nodes(signal?: AbortSignal): Promise<NodeView[]>;
   /**
    * Makes the Node unschedulable and marks the cordon as ours. If a person or an unrelated run has cordoned it, changes nothing and returns
-   * `theirs`.
+   * `theirs`. The cordon of an early eviction is taken over.
    */
   cordon(machine: string, by: Owner, signal?: AbortSignal): Promise<"ours" | "theirs">;
   /** Removes our own cordon. Any other cordon stays (`theirs`). A Node that no longer exists counts as uncordoned. */
@@ -32,6 +32,12 @@ export interface Cluster {
   previewDrain(machine: string, signal?: AbortSignal): Promise<readonly PodPreview[]>;
   /** Pods bound to the Node now, DaemonSet and mirror pods marked. */
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
+  /** Like `pods`, with what controls each pod. It reads no persistent volumes, so `irreplaceable` is not set for a local one. */
+  podsWithOwners(machine: string, signal?: AbortSignal): Promise<OwnedPod[]>;
+  /** The permissions that `podsWithOwners` lacks, such as `get replicasets.apps`. */
+  missingForOwners(signal?: AbortSignal): Promise<string[]>;
+  /** Asks the eviction API once, and does not wait for the pod to end. Returns why the pod stays, if it does. Safe to repeat. */
+  evict(machine: string, pod: PodIdentity, signal?: AbortSignal): Promise<string | undefined>;
   /**
    * The current number of pods of each workload. Workloads are named as in an incident: `namespace/Kind/name`. Finished pods and pods that
    * are being deleted do not count. With `readyWithout`, only Ready pods on other machines than this one count.
@@ -301,6 +307,17 @@ export interface PodView {
   readonly toleratesOutOfService: boolean;
 }
 
+/** One pod, and no later one with the same name. */
+export type PodIdentity = { readonly namespace: string; readonly name: string; readonly uid: string };
+
+/** A pod with the facts that show whether two instances of it may run at once. */
+export interface OwnedPod extends PodView, PodIdentity {
+  /** It has a volume claim, a host path, or any other volume that is neither scratch space nor filled from the API or an image. */
+  readonly hasStorage: boolean;
+  /** `replicas`: a ReplicaSet of its own, or of a Deployment with rolling updates. `recreate`: a Deployment with that strategy. */
+  readonly controller: "replicas" | "recreate" | "unreadable" | "other";
+}
+
 /** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */
 export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && (phase === "Succeeded" || phase === "Failed");
 
@@ -363,6 +380,11 @@ export const isShuttingDown = ({ readyMessage, readyReason }: NodeView): boolean
 export function cordonedByUs({ cordonedBy, unschedulable }: NodeView, site: string): string | undefined {
   return unschedulable && cordonedBy?.startsWith(`${site}/`) ? cordonedBy.slice(site.length + 1) : undefined;
 }
+
+/** The owner of an early eviction's cordon. It is no run, because the cordon lasts until the machine is back or a run takes it over. */
+export const earlyEviction: Owner = { run: "evict-early", inherited: [] };
+
+export const hasEvictionCordon = (node: NodeView, site: string): boolean => cordonedByUs(node, site) === earlyEviction.run;
 
 /**
  * Whether nobody will remove or report a cordon of ours: no run holds the machine, the machine is not meant to be off, and the ledger does

@@ -60,6 +60,8 @@ export interface Machine {
   readonly coldUpgrade?: true;
   /** It is cut early also while it restarts by itself, so that its pods do not wait for its POST. */
   readonly cutRestarting?: true;
+  /** Its stateless pods are evicted when it has been silent for this long. Absent: they wait for the recovery. */
+  readonly evictAfter?: Duration;
   /** Its serial console is recorded for crash evidence. */
   readonly recordConsole?: true;
   /** Expected time from power on to Ready. */

@@ -93,7 +93,14 @@ const kindOfMachine = {
   talos: sharedTalos.optional().describe("The desired Talos version, image and configuration."),
 };
 
+/** `evictAfter` of the site, a pool or a machine. */
+export const evictAfter = z
+  .union([duration("5m"), z.literal("never")])
+  .optional()
+  .describe("How long a machine may be silent before its stateless pods are evicted, at trust auto: 25s to 5m, or never; default never.");
+
 const ofMachineOrPool = {
+  evictAfter,
   trust: trust.optional().describe("What Lightsout may do: observe only reports, ask requires approval, auto acts automatically."),
   patience: duration("24h")
     .optional()

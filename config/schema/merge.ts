@@ -41,6 +41,7 @@ export interface MachineConfig {
   readonly firmware?: readonly DeclaredFirmware[];
   readonly coldUpgrade?: true;
   readonly cutRestarting?: true;
+  readonly evictAfter?: Duration;
   readonly recordConsole?: true;
   readonly bootTime: Duration;
   readonly offFor: Duration;
@@ -65,6 +66,7 @@ export interface Inherited {
   readonly pool: Pool | undefined;
   readonly trust: Trust;
   readonly patience: Duration | undefined;
+  readonly evictAfter?: Duration | "never" | undefined;
   readonly talos?: TalosConfig | undefined;
 }
 
@@ -108,6 +110,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     patience: written.patience ?? shared?.patience ?? above.patience,
     bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime,
   });
+  const evictAfter = written.evictAfter ?? shared?.evictAfter ?? above.evictAfter ?? "never";
   return {
     name: written.name,
     ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),
@@ -124,6 +127,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     ...((written.coldUpgrade ?? shared?.coldUpgrade ?? defaults.coldUpgrade) && { coldUpgrade: true }),
     ...((written.cutRestarting ?? shared?.cutRestarting ?? defaults.cutRestarting) && { cutRestarting: true }),
     ...((written.recordConsole ?? shared?.recordConsole ?? defaults.recordConsole) && { recordConsole: true }),
+    ...(evictAfter !== "never" && { evictAfter }),
     ...(repair !== "report" && { repair }),
     bootTime: times.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",

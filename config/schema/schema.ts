@@ -14,7 +14,7 @@ import { nvsentinel } from "./gpu-faults.ts";
 import { guards } from "./guards.ts";
 import { http } from "./http.ts";
 import { type KeepConfig, keep } from "./keep.ts";
-import { machineDefaults, pool, pools, trust, writtenMachine } from "./machine.ts";
+import { evictAfter, machineDefaults, pool, pools, trust, writtenMachine } from "./machine.ts";
 import { type MachineConfig, mergeMachine, usualPatience } from "./merge.ts";
 import { type MqttConfig, mqtt } from "./mqtt.ts";
 import { checkNatsBlock, type NatsConfig, nats } from "./nats.ts";
@@ -71,6 +71,7 @@ export const writtenConfig = section({
     .describe("The Kubernetes cluster."),
   etcd: etcd.optional().describe("Direct etcd access for clusters without Talos, used to check that a control plane can safely go down."),
   trust: trust.prefault("observe").describe("What Lightsout may do: observe only reports, ask requires approval, auto acts automatically."),
+  evictAfter,
   patience: duration("24h")
     .optional()
     .describe(
@@ -197,6 +198,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
           pool: own && levelFor(pool, own, ["pools", name], index),
           trust: rest.trust,
           patience: rest.patience,
+          evictAfter: rest.evictAfter,
           talos: site,
         },
         ({ path: at, message, fix }) => report(["machines", index, ...at], message, fix),

@@ -14,9 +14,11 @@ import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
 import drill from "#functions/drill.ts";
 import drillEach from "#functions/drill-each.ts";
+import endEviction from "#functions/end-eviction.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
+import evictEarly from "#functions/evict-early.ts";
 import firmwareRollout from "#functions/firmware-rollout.ts";
 import firmwareUpdate from "#functions/firmware-update.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
@@ -57,6 +59,8 @@ export const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   lateReturn,
   untaint,
+  evictEarly,
+  endEviction,
   recover,
   recoverEach,
   quorumLost,

@@ -26,6 +26,7 @@ import { createBaselines } from "#functions/baseline/baselines.ts";
 import { oldPortsOf } from "#functions/compat/deprecated.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
+import { createEvictions } from "#functions/eviction/evictions.ts";
 import { withFlashRecords } from "#functions/firmware/records.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
@@ -60,6 +61,7 @@ type WorldPorts = Omit<
   | "history"
   | "diagnoses"
   | "baselines"
+  | "evictions"
   | "gpus"
   | "gpuRepairs"
   | "repairs"
@@ -125,6 +127,7 @@ export function createSiteWorker(
   const ports: Ports = {
     ...others,
     diagnoses: createDiagnoses({ runtime, ports: others }),
+    evictions: createEvictions({ runtime, ports: others, stopFile: stopped, storm }),
     capacity: createCapacity({ runtime, ports: others, stopFile: stopped, storm }, { needsDrills: drills }),
   };
 

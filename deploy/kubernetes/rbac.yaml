@@ -21,6 +21,8 @@ rules:
   - { apiGroups: [""], resources: [pods, persistentvolumes], verbs: [list] }
   - { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list] }
+  # To find the pods that may be evicted before their machine is fenced. Needed only for `evictAfter`.
+  - { apiGroups: [apps], resources: [replicasets, deployments], verbs: [get] }
   # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
   - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }

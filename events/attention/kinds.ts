@@ -161,6 +161,8 @@ const kinds = {
   rollout: {},
   "kubernetes-upgrade": {},
   snapshots: {},
+  "eviction-limit": {},
+  "eviction-permissions": {},
   "foreign-cordon": {},
   uncordoned: {},
 

@@ -25,6 +25,7 @@ export {
 } from "./machine.ts";
 export {
   clusterSeen,
+  evictedNodeReturned,
   fencedNodeBooted,
   nodeLost,
   nodeLostBefore,
@@ -32,6 +33,7 @@ export {
   nodeRetired,
   nodeReturnedLate,
   nodeSick,
+  nodeSilent,
   recoveriesRequested,
   recoveryRequested,
 } from "./node.ts";

@@ -49,6 +49,18 @@ export const fencedNodeBooted = defineEvent("fenced-node-booted", {
   key: (data) => data.machine,
 });
 
+/** A machine's lease, kubelet and Talos have been silent for its `evictAfter`. `lease` is its last renewal. */
+export const nodeSilent = defineEvent("node-silent", {
+  schema: z.strictObject({ machine, lease: z.string() }),
+  key: (data) => data.machine,
+});
+
+/** A machine is back, and still has the cordon of an early eviction. */
+export const evictedNodeReturned = defineEvent("evicted-node-returned", {
+  schema: z.strictObject({ machine }),
+  key: (data) => data.machine,
+});
+
 /** A machine stopped responding before Lightsout ever saw it healthy. It is reported, but not recovered. */
 export const nodeLostBefore = defineEvent("node-lost-before", {
   schema: z.strictObject({ machine, reason: z.string() }),

@@ -17,7 +17,7 @@ import type { Shed } from "../fleet/shed.ts";
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
-    | "checkAccess" | "previewDrain"> {
+    | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }

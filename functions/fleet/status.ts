@@ -1,4 +1,4 @@
-import { cordonedByUs, isForgotten, type NodeView } from "#adapters/cluster/port.ts";
+import { cordonedByUs, hasEvictionCordon, isForgotten, type NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type MachineStatus, type StatusState, statusStates } from "#adapters/operator/port.ts";
 import type { NodeLoad } from "#adapters/scheduling/port.ts";
@@ -167,6 +167,6 @@ export function marksLeft(node: NodeView | undefined, entry: LedgerEntry, holder
   const { left, want } = entry;
   if (holder || want === "off") return [];
   const marks = left ? left.obligations.map(({ kind, undo }) => ({ kind, undo, run: left.run })) : [];
-  const run = node && isForgotten(entry, holder) ? cordonedByUs(node, site) : undefined;
+  const run = node && isForgotten(entry, holder) && !hasEvictionCordon(node, site) ? cordonedByUs(node, site) : undefined;
   return run === undefined ? marks : [{ kind: "cordon", undo: `kubectl uncordon ${node?.name}`, run }, ...marks];
 }

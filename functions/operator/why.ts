@@ -27,6 +27,7 @@ import {
 } from "#events";
 import { apiOutageRecord, type MemberState } from "../control-plane/records.ts";
 import { readCrashSummaries } from "../crashes/records.ts";
+import { evictionOf } from "../eviction/why.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
 import { hasClusterAccessProblem } from "../readiness/access.ts";
@@ -73,6 +74,7 @@ export async function explainMachine(
   ]);
   const silence = await silenceOf(facts, options);
   const failover = await failoverOf(facts, options);
+  const eviction = await evictionOf(machine, node === "silent" ? undefined : node, options.ports);
   const timed = await timedWakesOf(name, options);
   const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
   const readiness = await createPrediction(look)(facts, objections);
@@ -100,6 +102,7 @@ export async function explainMachine(
     ...(timed.length > 0 && { timedWakes: timed }),
     ...(drill && { drill }),
     ...(failover && { failover }),
+    ...(eviction && { eviction }),
     status,
     readiness,
     versions: (await readVersions(options))(facts, status),

@@ -10,10 +10,10 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { type Lease, leaseTimers } from "../fleet/leases.ts";
-import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
+import type { StormLimits } from "../rules/storms.ts";
+import { findCrowded } from "./crowded.ts";
 import type { Evidence } from "./evidence.ts";
-import { fromPicture, readOutage, withFailureTimes } from "./outage.ts";
-import { lateMs, renewalMs, withLateAsUnknown } from "./rules/evidence.ts";
+import { lateMs, renewalMs } from "./rules/evidence.ts";
 import { createSuspect, type Findings, type ProbedSuspect } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";
@@ -48,6 +48,8 @@ export function lateLeasesController(options: {
   ports: Ports;
   evidence: Evidence;
   limits: StormLimits;
+  /** Called when leases have become late. */
+  onLate?: (() => void) | undefined;
   /** Called when a probe has proven a machine off. */
   onProvenOff: () => void;
   /** The shortest pause while no machine is probed. Default 1 second. */
@@ -139,17 +141,8 @@ export function lateLeasesController(options: {
     return late;
   };
 
-  /** Unlike a storm, this counts machines that are off too: their pods would all crowd onto the rest. */
-  const findCrowded = async (): Promise<(machine: string) => boolean> => {
-    if (evidence.late.size < 2) return () => false;
-    const [expected, sources] = [withLateAsUnknown(nodes, evidence.late), await fromPicture(runtime, ports.inventory)];
-    const outage = await withFailureTimes(await readOutage(expected, sources), expected, sources, limits);
-    const groups = new Set(stormsIn(outage, limits));
-    return (machine) => [fleet, ...ports.inventory.machine(machine).domains].some((group) => groups.has(group));
-  };
-
   const suspect = async (late: readonly Lease[], { each }: Round): Promise<void> => {
-    const isCrowded = await findCrowded();
+    const isCrowded = await findCrowded(nodes, evidence.late, { runtime, inventory: ports.inventory, limits });
     for (const machine of probing.keys()) if (isCrowded(machine)) drop(machine);
     await each(late, 8, async (lease) => {
       if (probing.size >= maxSuspects || isCrowded(lease.machine)) return;
@@ -201,6 +194,7 @@ export function lateLeasesController(options: {
     async reconcile(round: Round): Promise<number> {
       pausesUntil = 0;
       const late = takeLate();
+      if (late.length > 0) options.onLate?.();
       if (late.length > 0) await suspect(late, round);
       startProbes(round);
       if (ended.size > 0) await noteKexecs();

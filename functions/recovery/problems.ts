@@ -1,4 +1,4 @@
-import { cordonedByUs, isForgotten, type NodeView, type Picture } from "#adapters/cluster/port.ts";
+import { cordonedByUs, hasEvictionCordon, isForgotten, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
   type Advice,
   byHand,
@@ -122,7 +122,7 @@ export function findInCluster({
   const findCordoned = async () => {
     await forgetMissing(last?.nodes ?? []);
     const marked = (last?.nodes ?? [])
-      .filter(({ cordonedBy }) => cordonedBy !== undefined)
+      .filter((node) => node.cordonedBy !== undefined && !hasEvictionCordon(node, runtime.site))
       .flatMap((node) => {
         const run = cordonedByUs(node, runtime.site);
         return run !== undefined && node.machine !== undefined && node.ready === "true"

@@ -1,4 +1,4 @@
-import { hasEnded, isShuttingDown, type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
+import { hasEnded, hasEvictionCordon, isShuttingDown, type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
 import { milliseconds, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFirmware } from "../fleet/boots.ts";
@@ -28,7 +28,7 @@ export async function suspicionOf(
   const calibration = validCalibration(record, { ...(await readFirmware(runtime.store, machine)), memory: node.memory });
   const boot = calibration && wasSeenRenewed && baseline?.bootId === node.bootID ? { kind: calibration.signal, baseline } : undefined;
   // An expected silence is only measured, because it may be a kexec.
-  if (isDisproved || isShuttingDown(node) || node.unschedulable)
+  if (isDisproved || isShuttingDown(node) || (node.unschedulable && !hasEvictionCordon(node, runtime.site)))
     return boot && { machine, renewedAt, boot, mayBeOff: false, cutAt: undefined };
 
   const pods = (await ports.cluster.pods(machine)).filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !hasEnded(pod));

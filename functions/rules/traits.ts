@@ -7,7 +7,7 @@ import type { FunctionSpec } from "#events";
 export type RunbookId =
   | "baseline-accept" | "battery-back" | "battery-off" | "bootstrap" | "check" | "cold-start" | "component-upgrade" | "config-apply"
   | "config-rollout" | "control-plane-lost" | "csr-approver" | "drift-check" | "drift-repair" | "drill" | "drill-each"
-  | "etcd-bootstrap" | "etcd-restore" | "quorum-lost"
+  | "end-eviction" | "evict-early" | "etcd-bootstrap" | "etcd-restore" | "quorum-lost"
   | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
   | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
   | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"

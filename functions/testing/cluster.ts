@@ -1,9 +1,19 @@
-import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
+import {
+  type Cluster,
+  earlyEviction,
+  gpuFaultValue,
+  type NodeView,
+  noGpuPods,
+  type Owner,
+  type Picture,
+  type PodView,
+} from "#adapters/cluster/port.ts";
 import { admit, BusyError, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { drainFake, nameOf, previewFakeDrain } from "./cluster-drain.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
+import { createFakeOwners } from "./evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isEvictedByTaint, staysAttached } from "./machine.ts";
 import { addressesOf, notReadyOf, pressuresOf } from "./symptoms.ts";
@@ -32,11 +42,13 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
   const all = () => machines.filter((machine) => machine.node.exists).map(viewNow);
 
+  const { removeEvicted, ...owners } = createFakeOwners(api, of, podView);
   const watchers = new Set<(picture: Picture) => void>();
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
   /** Reads the state once for all watchers, and notifies them if it has changed. */
   const look = () => {
     const { reachable } = api;
+    removeEvicted();
     const nodes = reachable ? all() : shown.nodes;
     const next: Picture = { reachable, nodes, changed: nodes };
     // Leases change most often and are quick to compare, so they come first.
@@ -72,7 +84,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     },
     async cordon(name, by) {
       const { node, did } = withNode(name, "cordon");
-      if (node.unschedulable && !ours(node.cordonedBy, by)) return "theirs";
+      if (node.unschedulable && ![by, earlyEviction].some((owner) => ours(node.cordonedBy, owner))) return "theirs";
       await by.gate?.();
       if (!node.unschedulable) did.cordon += 1;
       node.unschedulable = true;
@@ -96,16 +108,20 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     async pods(name) {
       const machine = of(name, "read pods");
       machine.power();
+      removeEvicted();
       return machine.pods.map((pod) => ({
         ...podView(pod),
         ...(isEvictedByTaint(machine, pod) && { deleting: true }),
         ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
       }));
     },
+    ...owners,
     async replicas(workloads, _, only) {
       of(machines[0]?.name ?? "", "read pods");
       const counted = machines.filter((machine) => !only || (machine.name !== only.readyWithout && machine.isReady()));
-      const running = counted.flatMap(({ pods }) => pods.map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`));
+      const running = counted
+        .flatMap(({ pods }) => pods.filter(({ evicted }) => !evicted))
+        .map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`);
       return new Map(workloads.map((workload) => [workload, running.filter((one) => one === workload).length]));
     },
     async attachments(name, _, filter) {
@@ -253,7 +269,7 @@ const podView = (pod: FakePod): PodView => ({
   mirror: pod.mirror ?? false,
   phase: pod.terminating ? "Succeeded" : "Running",
   ...(pod.since !== undefined && { since: pod.since }),
-  ...(pod.terminating && { deleting: true }),
+  ...((pod.terminating || pod.evicted) && { deleting: true }),
   ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
   ...(pod.ofMachine && { ofMachine: true }),
   ...(pod.hasClaims && { hasClaims: true }),

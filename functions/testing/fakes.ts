@@ -15,6 +15,7 @@ import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
 import { createFakeConfigs, type FakeConfigs } from "./configs.ts";
 import { createFakeEtcd, type FakeEtcd } from "./etcd.ts";
+import { createFakeEvictions } from "./evictions.ts";
 import { createFakeApi, type FakeApi } from "./faults.ts";
 import { type FakeMachine, factsOf } from "./machine.ts";
 import { createFakeMains } from "./mains.ts";
@@ -242,6 +243,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     shed: createShed(createMemoryStore({ clock }), () => clock.now()),
     childRuns: noChildRuns,
     capacity: noCapacity(clock),
+    evictions: createFakeEvictions(cluster, inventory, restrictions),
     diagnoses: { of: async () => undefined, all: async () => new Map(), examine: async () => undefined },
     drills,
     restrictions,

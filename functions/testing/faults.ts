@@ -15,6 +15,8 @@ export interface FakeApi extends OldFakeApi {
   drainMs: number;
   /** The cluster lacks the admission policy for GPU pods, so a taint has to keep them off a Node. */
   lacksGpuPolicy?: boolean;
+  /** Lightsout may not read ReplicaSets and Deployments. */
+  hidesOwners?: boolean;
   /** How checks end. Default: they pass. */
   checks?: FakeChecks;
   /** The Kubernetes Events that were written for Nodes. */
@@ -207,6 +209,10 @@ export interface FakePod {
   readonly blockedBy?: string;
   /** It is marked for deletion and its containers have ended, but it stays until the test removes it, as with a volume that is busy. */
   readonly terminating?: boolean;
+  /** What is special about its Deployment or ReplicaSet: it has the strategy Recreate, or cannot be read. */
+  readonly controller?: "recreate" | "unreadable";
+  /** It was evicted, and stays marked for deletion until its kubelet confirms that, or its Node is tainted out of service. */
+  readonly evicted?: boolean;
 }
 
 export const healthyBmc = (): BmcFaults => ({

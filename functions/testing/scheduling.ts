@@ -35,7 +35,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
   };
   const boundOf = (pod: FakePod): BoundPod => {
     const why = scheduler.specOf(pod)?.unmovable ?? (pod.irreplaceable && `irreplaceable: ${pod.irreplaceable}`);
-    const stays = pod.toleratesOutOfService || pod.irreplaceable === "unmanaged" || pod.irreplaceable === "local-volume";
+    const stays = pod.evicted || pod.toleratesOutOfService || pod.irreplaceable === "unmanaged" || pod.irreplaceable === "local-volume";
     return {
       ...podOf(pod),
       ...(why && { unmovable: why === true ? "it is not safe to evict" : why }),

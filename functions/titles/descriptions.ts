@@ -17,6 +17,8 @@ export const runbookDescriptions: Readonly<Record<RunbookId, string>> = {
   "drift-repair": "Restores a Node's declared labels and taints.",
   drill: "Tests a machine's recovery with a timed power cycle.",
   "drill-each": "Drills several machines, one at a time.",
+  "end-eviction": "Uncordons a machine that has returned after an early eviction.",
+  "evict-early": "Evicts the stateless pods of a silent machine.",
   "etcd-bootstrap": "Starts etcd on its first member.",
   "etcd-restore": "Restores etcd from a snapshot.",
   "etcd-snapshot": "Stores a verified snapshot of etcd, and deletes old ones.",

@@ -1,5 +1,6 @@
 import { cli } from "./cli.ts";
 import { dashboard } from "./dashboard.ts";
+import { evict } from "./evict.ts";
 import { fleet } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { load } from "./load.ts";
@@ -21,6 +22,7 @@ import { workers } from "./workers.ts";
 const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, number>>>>> = {
   cli,
   dashboard,
+  evict,
   fleet,
   latency,
   load,

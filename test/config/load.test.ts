@@ -109,6 +109,7 @@ describe("a good configuration", () => {
       disposable: false,
       pet: false,
       carriesLightsout: false,
+      evictAfter: "30s",
       foundOff: "ask",
     });
     expect(inventory.patience("r740-01")).toBe("15m");

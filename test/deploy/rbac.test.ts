@@ -117,6 +117,10 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await cluster.node("w1");
   await cluster.cordon("w1", by);
   const pods = await cluster.pods("w1");
+  const replicaSet = api.object("replicasets", "web", "default");
+  const ownerReferences = [{ apiVersion: "apps/v1", kind: "Deployment", name: "web", uid: "d1", controller: true }];
+  api.put("replicasets", { ...replicaSet, metadata: { ...replicaSet.metadata, ownerReferences } });
+  await cluster.podsWithOwners("w1");
   await cluster.drain("w1", { deadlineMs: 5000 });
   await cluster.attachments("w1");
   await cluster.untaintOutOfService("w1");

@@ -36,6 +36,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/control-plane-node.* lastNodeRecord",
     "seen/control-plane.etcd etcdRecord (heartbeat)",
     "seen/drift.compared comparedRecord",
+    "seen/evictions.* evictionRecord",
     "seen/executing.* executing (heartbeat)",
     "seen/feed.position positionRecord",
     "seen/fence.failed-taint failedTaintRecord",

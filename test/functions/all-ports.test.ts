@@ -36,7 +36,16 @@ test("a runbook that does not act through the BMC causes no early login", () => 
 });
 
 test("a runbook that starts no child runs is not treated as a parent", () => {
-  const without = ["baseline-accept", "drift-check", "etcd-snapshot", "gpu-dismiss", "gpu-fault", "scale-up"];
+  const without = [
+    "baseline-accept",
+    "drift-check",
+    "end-eviction",
+    "etcd-snapshot",
+    "evict-early",
+    "gpu-dismiss",
+    "gpu-fault",
+    "scale-up",
+  ];
   expect(idsWhere((spec) => spec.acts.length === 0 && !startsRuns(spec))).toEqual(without);
 });
 

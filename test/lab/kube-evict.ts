@@ -45,8 +45,10 @@ export function evict(
       );
       const healthy = covered.filter((one) => one.status.phase === "Running" && nodes.ready(one.spec.nodeName ?? "")).length;
       const needs = budget.spec.minAvailable ?? covered.length - (budget.spec.maxUnavailable ?? 0);
-      // A pod that is not ready does not count, so it may go as long as the others meet the budget.
-      if (healthy - Number(nodes.ready(pod.spec.nodeName ?? "")) < needs) {
+      // The pods of a silent Node count as ready until the Node is Unknown. After that they may go while the others meet the budget.
+      const isReady = nodes.ready(pod.spec.nodeName ?? "");
+      const isFree = !isReady && (budget.spec.unhealthyPodEvictionPolicy === "AlwaysAllow" || (healthy >= needs && needs > 0));
+      if (!isFree && healthy <= needs) {
         const message = `The disruption budget ${budget.metadata.name} needs ${needs} healthy pods and has ${healthy} currently`;
         return refuse(429, "TooManyRequests", "Cannot evict pod as it would violate the pod's disruption budget.", {
           causes: [{ reason: "DisruptionBudget", message }],

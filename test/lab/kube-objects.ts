@@ -82,7 +82,12 @@ export interface SimPod extends KubeObject {
 }
 
 export interface SimPdb extends KubeObject {
-  spec: { minAvailable?: number; maxUnavailable?: number; selector: { matchLabels: Record<string, string> } };
+  spec: {
+    minAvailable?: number;
+    maxUnavailable?: number;
+    unhealthyPodEvictionPolicy?: "IfHealthyBudget" | "AlwaysAllow";
+    selector: { matchLabels: Record<string, string> };
+  };
 }
 
 export interface SimAttachment extends KubeObject {

@@ -169,9 +169,9 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       if (spec.sticky) sticky.add(keyOf(pod));
       if (spec.unmountMs !== undefined) unmountMs.set(keyOf(pod), spec.unmountMs);
       const owner = pod.metadata.ownerReferences?.[0];
-      if (owner?.kind === "DaemonSet") {
+      if (owner?.kind === "DaemonSet" || owner?.kind === "ReplicaSet") {
         const metadata = { name: owner.name, namespace: pod.metadata.namespace ?? "default", uid: owner.uid };
-        store.put("daemonsets", { apiVersion: "apps/v1", kind: "DaemonSet", metadata });
+        store.put(`${owner.kind.toLowerCase()}s`, { apiVersion: "apps/v1", kind: owner.kind, metadata });
       }
       return pod;
     },

@@ -26,6 +26,7 @@ export const resources: Readonly<Record<string, Resource>> = {
   certificatesigningrequests: of("certificates.k8s.io", "CertificateSigningRequest", false),
   leases: of("coordination.k8s.io", "Lease"),
   daemonsets: of("apps", "DaemonSet"),
+  replicasets: of("apps", "ReplicaSet"),
   deployments: of("apps", "Deployment"),
   clusterroles: of(rbac, "ClusterRole", false),
   clusterrolebindings: of(rbac, "ClusterRoleBinding", false),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Failure, type Measurement, postTimes } from "./figures.ts";
+import { causeOf, evictsEarly, type Failure, type Measurement, postTimes } from "./figures.ts";
 import { hasRunTwice, heartbeatContainer, recordHeartbeats } from "./heartbeats.ts";
 import { startLightsout } from "./lightsout.ts";
 import { say, until } from "./programs.ts";
@@ -28,7 +28,7 @@ const lifetimes = recordHeartbeats();
 const measurements: Measurement[] = [];
 
 /** Returns the time of the failure. */
-async function cause(failure: Failure): Promise<number> {
+async function cause(failure: ReturnType<typeof causeOf>): Promise<number> {
   const now = Date.now();
   if (failure === "power-loss" || failure === "hang") {
     victim.monitor(failure === "hang" ? "stop" : "quit");
@@ -43,7 +43,7 @@ async function cause(failure: Failure): Promise<number> {
 async function measure(about: Pick<Measurement, "side" | "failure" | "post">, restore: () => Promise<unknown>): Promise<void> {
   const app = `${about.failure}-${measurements.length}`;
   // Kubernetes alone never replaces a StatefulSet's pod.
-  const kind = about.side === "lightsout" ? "StatefulSet" : "Deployment";
+  const kind = about.side === "lightsout" && !evictsEarly(about.failure) ? "StatefulSet" : "Deployment";
   const containers = (): typeof lifetimes => lifetimes.filter((lifetime) => lifetime.app === app);
   await cluster.kubectl("cordon", spare.name);
   await deploy({ cluster }, app, { kind, container: heartbeatContainer(app) });
@@ -52,7 +52,7 @@ async function measure(about: Pick<Measurement, "side" | "failure" | "post">, re
   await pause(servingMs);
   const [original] = await cluster.pods(app);
 
-  const failedAt = await cause(about.failure);
+  const failedAt = await cause(causeOf(about.failure));
   const secondsUntil = (time: number): number => Math.round((time - failedAt) / 1000);
   let deleted: Pick<Measurement, "podDeleted"> | undefined;
   const next = await until(`${app} runs again`, async () => {
@@ -99,26 +99,29 @@ async function measureKubernetesAlone(): Promise<void> {
 async function measureLightsout(): Promise<void> {
   const lightsout = await startLightsout(cluster, workers);
   const rack = { cluster, workers, lightsout };
-  const configure = (cutRestarting: boolean): void =>
-    lightsout.configure({ patience: undefined, grace: undefined, pools: { gpu: { gpus: 1, recordConsole: true, cutRestarting } } });
-  configure(false);
+  const configure = (keys: object): void =>
+    lightsout.configure({ patience: undefined, grace: undefined, pools: { gpu: { gpus: 1, recordConsole: true, ...keys } } });
+  configure({});
   victim.firmware.postSeconds = postTimes[0];
   await drill(rack, [victim], { learnsBootSignal: true });
 
-  const acts = { "power-loss": ["on"], hang: ["cut", "on"], panic: [], "panic-cut-early": ["cut", "on"] } as const;
+  const acts = { "power-loss": ["on"], hang: ["cut", "on"], panic: [] } as const;
   const play = async (failure: Failure, post: number): Promise<void> => {
     victim.firmware.postSeconds = post;
     const scene = await begin(rack, victim);
     await measure({ side: "lightsout", failure, post }, async () => {
       if (failure === "power-loss")
         await lightsout.command("approve", (await scene.see("Lightsout asks", () => scene.run("node-lost", "asking"))).run, "--yes");
-      await scene.returns(...acts[failure]);
+      await scene.returns(...acts[failure === "panic-cut-early" ? "hang" : causeOf(failure)]);
       if (failure === "panic") await showsPanic({ rack, scene });
     });
   };
   // The boot after the power loss teaches Lightsout the patience for each POST time.
   for (const post of postTimes) for (const failure of ["power-loss", "hang", "panic"] as const) await play(failure, post);
-  configure(true);
+  configure({ evictAfter: "30s" });
+  await pause(graceMs - servingMs);
+  for (const failure of ["hang-evict-early", "panic-evict-early"] as const) await play(failure, postTimes[1]);
+  configure({ cutRestarting: true });
   await pause(graceMs - servingMs);
   await play("panic-cut-early", postTimes[1]);
 }

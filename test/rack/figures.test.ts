@@ -31,6 +31,16 @@ test("each failure is compared with the same failure and POST time without Light
   });
 });
 
+test("an early eviction has its own goal, also for a panic", () => {
+  const ours = { side: "lightsout", post: 300, podRuns: 56 } as const;
+  expect(
+    linesOf(rowsOf([...alone, { ...ours, failure: "hang-evict-early" }, { ...ours, failure: "panic-evict-early" }])).slice(0, 2),
+  ).toEqual([
+    "hang-evict-early, POST 300 s: the pod is evicted and runs elsewhere after 56 s; Kubernetes alone 360 s; ratio 0.16, goal of 0.15 missed",
+    "panic-evict-early, POST 300 s: the pod is evicted and runs elsewhere after 56 s; Kubernetes alone 400 s; ratio 0.14, goal of 0.15 met",
+  ]);
+});
+
 test("a failure without a baseline gives no ratio", () => {
   expect(() => rowsOf([...alone, { side: "lightsout", failure: "power-loss", post: 60, podRuns: 40 }])).toThrow("not measured");
 });

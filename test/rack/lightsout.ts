@@ -20,6 +20,8 @@ const get = async <Body>(path: string): Promise<Body> => (await (await fetch(`${
 const settings = {
   patience: "30s",
   grace: "30s",
+  // The stories are about pods that wait for a fence.
+  evictAfter: "never",
   pools: { gpu: { gpus: 1, recordConsole: true } },
   guards: { storm: { window: "1m", cooldown: "1m" }, budget: { perMachine: ["9/6h"], fleet: "20/24h" } },
 };

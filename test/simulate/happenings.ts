@@ -4,6 +4,7 @@ import { onBadDays } from "./bad-days.ts";
 import { whenRefused } from "./budgets.ts";
 import { cancellations } from "./cancellations.ts";
 import { onDemand } from "./demand.ts";
+import { forEvictions } from "./evictions.ts";
 import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
 import { inFaultyBmcs } from "./faulty-bmcs.ts";
@@ -76,6 +77,7 @@ const kinds = {
   ...cancellations,
   ...withoutQuorum,
   ...forFastPaths,
+  ...forEvictions,
   ...inSickness,
   ...onBadDays,
   ...againstProof,

@@ -35,6 +35,7 @@ import {
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { withEvictAfter } from "./evictions.ts";
 import { withCutRestarting } from "./fast-paths.ts";
 import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
@@ -77,6 +78,7 @@ type Shape = {
   readonly repair?: Repairs;
   readonly checks?: boolean;
   readonly fastPaths?: boolean;
+  readonly evicts?: boolean;
   readonly firmware?: boolean;
   readonly fleetBudget?: number;
 };
@@ -93,7 +95,8 @@ export function configOf(site: Shape, changes = 0): Config {
   const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
-  const declared = site.firmware ? withFirmware(config) : config;
+  const evicting = site.evicts ? withEvictAfter(config) : config;
+  const declared = site.firmware ? withFirmware(evicting) : evicting;
   return withFleetBudget(withControlPlanes(site.fastPaths ? withCutRestarting(declared) : declared, site), site);
 }
 

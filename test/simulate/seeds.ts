@@ -1,4 +1,5 @@
 import { withAlerts } from "./alerts.ts";
+import { withEvictions } from "./evictions.ts";
 import { withFastPaths } from "./fast-paths.ts";
 import { withFirmwareAndRemovals } from "./firmware-seeds.ts";
 import {
@@ -48,6 +49,7 @@ const additions: readonly ((history: History) => History)[] = [
   withQuorumLoss,
   withFirmwareAndRemovals,
   withSettledPhase,
+  withEvictions,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

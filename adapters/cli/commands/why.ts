@@ -90,6 +90,7 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("Kubernetes", [versionText(versions, "kubernetes")]),
     ...ways.flatMap((way) => field(way.key === "bmc" ? "BMC" : "outlets", [`${way.name}: ${wayText(way)}`])),
     ...field("if it hangs", [readiness && readinessText(readiness)]),
+    ...field("eviction", [why.eviction?.text]),
     ...field("failover", [
       why.failover && `${why.failover.text}${readiness && readiness.state !== "recover" ? ", if the recovery may start at once" : ""}`,
     ]),

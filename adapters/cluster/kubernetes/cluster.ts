@@ -10,7 +10,7 @@ import { createJobs } from "./checks/jobs.ts";
 import { createKubeClient } from "./client.ts";
 import { readClockOffset } from "./clock-offset.ts";
 import { readComponents, readVersion } from "./components.ts";
-import { drain, previewDrain } from "./drain.ts";
+import { drain, evict, previewDrain } from "./drain.ts";
 import { refusal } from "./failures.ts";
 import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
 import { countDraGpus, followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
@@ -19,6 +19,7 @@ import type { KubeconfigSource } from "./kubeconfig.ts";
 import { approveServing, readServingRequests } from "./kubelet-certificates.ts";
 import { cordon, type NodeAccess, readNode, uncordon } from "./nodes.ts";
 import { readObjects } from "./objects.ts";
+import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
@@ -120,6 +121,9 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       drain(access, machine, { ...asked, clock: options.drainClock ?? clock, everyMs: drainEvery, signal }),
     previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
+    podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
+    missingForOwners: (signal) => missingForOwners(client, signal),
+    evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     ...createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),

@@ -1,5 +1,5 @@
 import { BusyError, type Clock, DeviceError, listed } from "#events";
-import { type DrainReport, type DrainRequest, hasEnded, type PodPreview, workloadOf } from "../port.ts";
+import { type DrainReport, type DrainRequest, hasEnded, type PodIdentity, type PodPreview, workloadOf } from "../port.ts";
 import { budgetIn, describeBudget, type Refusing } from "./budgets.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -143,7 +143,7 @@ function whyKept({ irreplaceable, notSafeToEvict }: PodRead): string | undefined
 export async function evict(
   { client }: NodeAccess,
   machine: string,
-  { name, namespace, uid }: PodRead,
+  { name, namespace, uid }: PodIdentity,
   signal: AbortSignal | undefined,
   { dryRun = false, force = false } = {},
 ): Promise<Blocked | undefined> {

@@ -1,5 +1,5 @@
 import { DeviceError } from "#events";
-import type { Owner } from "../port.ts";
+import { earlyEviction, type Owner } from "../port.ts";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { field, text } from "./json.ts";
@@ -104,7 +104,7 @@ export function cordon(access: NodeAccess, machine: string, by: Owner, signal?: 
     machine,
     "cordon",
     (node) => {
-      if (isUnschedulable(node) && !isOurs(access.site, node, by)) return { done: "theirs" };
+      if (isUnschedulable(node) && ![by, earlyEviction].some((owner) => isOurs(access.site, node, owner))) return { done: "theirs" };
       if (cordonOwner(node) === mark) return { done: "ours" };
       const patch = { metadata: { annotations: { [CORDONED_BY]: mark } }, spec: { unschedulable: true } };
       return { patch, done: "ours", ...(by.gate ? { gate: async () => await by.gate?.() } : {}) };

@@ -25,6 +25,7 @@ export interface Permission {
     | "longhornDisks"
     | "longhornShards"
     | "gpus"
+    | "owners"
     | "services";
 }
 
@@ -50,6 +51,7 @@ export const permissions: readonly Permission[] = [
   ...all("coordination.k8s.io", ["leases"], ["get", "list", "watch"], { namespace: "kube-node-lease" }),
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
   ...all("", ["services"], ["list"], { only: "services" }),
+  ...all("apps", ["replicasets", "deployments"], ["get"], { only: "owners" }),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
   ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornDisks" }),

@@ -47,6 +47,14 @@ export const why = named(
         .describe(
           "the expected time from a failure until its pods are deleted, unless a guard or an approval delays the recovery, and how to shorten it",
         ),
+      eviction: z
+        .strictObject({
+          afterMs: z.number(),
+          obstacle: text.describe("why no pod would be evicted now"),
+          text: z.string().describe("the time and the obstacle as display text"),
+        })
+        .exactOptional()
+        .describe("how long the machine may be silent before its stateless pods are evicted; absent without evictAfter"),
       status: status.exactOptional(),
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),

@@ -96,6 +96,17 @@ export const runHelp = {
       step("If it is fixed, end the quarantine", "lightsout release <machine>"),
     ],
   },
+  "eviction-limit": {
+    meaning:
+      "The machine's pods were evicted early three times in 24 hours. Until the first of those is a day old, its pods wait for the recovery.",
+    causes: "A network link that flaps, or a machine that keeps crashing.",
+    steps: [step("See its recent runs, then check its cable and switch port", "lightsout why <machine>")],
+  },
+  "eviction-permissions": {
+    meaning: "`evictAfter` is set, but Lightsout may not read ReplicaSets or Deployments. Their pods wait for the recovery.",
+    causes: "Lightsout's ClusterRole is from an earlier release.",
+    steps: [step("Update the role", "lightsout file rbac.yaml | kubectl apply -f -")],
+  },
   "foreign-cordon": {
     meaning: "A healthy Node has been cordoned by someone else for over 4 hours. Lightsout removes only its own cordons.",
     causes: "Forgotten maintenance, or another controller that stopped halfway.",

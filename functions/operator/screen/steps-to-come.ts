@@ -182,6 +182,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (id === "check") return ofCheck(run);
   if (id === "late-return" || id === "untaint")
     return [act("Remove its out-of-service taint, if needed"), ...(id === "untaint" ? [] : lastSteps(run))];
+  if (id === "end-eviction") return [act(`${uncordon}, if needed`)];
   if (id === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : ofSeveral(run);
   const cordons = spec.acts.includes("cordon");

@@ -87,6 +87,8 @@ const stories: Record<string, readonly Story[]> = {
   "gpu-release": [{ box: withGpus, prepare: failGpu }],
   "gpu-fault": [{ box: withGpus }],
   "baseline-accept": [{}],
+  "evict-early": [{ data: { lease: "earlier" } }],
+  "end-eviction": [{}],
   "gpu-dismiss": [{ box: withGpus, prepare: failGpu }],
   "reboot-request": [{ watch: true, box: withGpus, prepare: (rig) => Object.assign(boxOf(rig).node.labels, { [label]: "requested" }) }],
   "power-on": [{ prepare: after("power-off") }, asleep],

@@ -26,10 +26,10 @@ export interface Failover {
 }
 
 /** Fails a machine whose pod fits only on a sleeping spare, in fake time. Without a drill, a hung machine gets its whole grace period. */
-export async function measureFailover(bootMs: number, fail: (box: FakeMachine) => void, isDrilled: boolean): Promise<Failover> {
+export async function measureFailover(bootMs: number, fail: (box: FakeMachine) => void, isDrilled: boolean, facts = {}): Promise<Failover> {
   const clock = createFakeTime({ turns: 0 }).clock();
   const names = ["gpu-1", "gpu-2"];
-  const world = createFakeWorld(clock, { machines: [...names.map((name) => ({ name, gpus: 1, bootTime: "15m" })), "other"] });
+  const world = createFakeWorld(clock, { machines: [...names.map((name) => ({ name, gpus: 1, bootTime: "15m", ...facts })), "other"] });
   Object.assign(world.policy, { scale: new Map([["workers", scale]]) });
   world.machine("other").pods = [{ name: "dns", owner: "Deployment/dns" }];
   const boxes = names.map((name) => world.machine(name));

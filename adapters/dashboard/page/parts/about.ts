@@ -49,6 +49,7 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
     trust: trustWhy ? `${trustInForce}: ${trust} is set, but ${trustWhy}` : trust,
     drill: drill ? joined([`passed ${age(Date.parse(drill.at))} ago`, `boots in ${span(drill.bootMs)}`, drill.lapsed]) : "none passed",
     notDrilled: drill?.untested?.map((part) => (part === "force-off" ? "forced power-off" : part)).join(", "),
+    eviction: why?.eviction?.text,
     failover: why?.failover?.text,
     toShortenFailover: why?.failover?.shorten.join("; ") || undefined,
     certificate: pinned,

@@ -21,6 +21,8 @@ const operations = new Map(
     drill: "a drill",
     "drill-each": "a series of drills",
     drills: "a series of drills",
+    "end-eviction": "an uncordon after an early eviction",
+    "evict-early": "an early eviction",
     "etcd-bootstrap": "an etcd bootstrap",
     "etcd-restore": "an etcd restore",
     "etcd-snapshot": "an etcd snapshot",

@@ -1,0 +1,68 @@
+import { filterAsync } from "#events";
+import type { OwnedPod } from "../port.ts";
+import type { KubeClient } from "./client.ts";
+import { refusal } from "./failures.ts";
+import { field, items, text, textAt } from "./json.ts";
+import type { NodeAccess } from "./nodes.ts";
+import { describePermission, permissions, review } from "./permissions.ts";
+import { listPods, podRead, podView } from "./pods.ts";
+
+/** The kinds of volumes whose content comes from the API or an image, or ends with the pod. Any other kind may have one writer only. */
+const statelessVolumes = ["configMap", "downwardAPI", "emptyDir", "image", "projected", "secret"];
+
+const hasStorage = (pod: unknown): boolean =>
+  items(field(pod, "spec", "volumes")).some((volume) => statelessVolumes.every((kind) => field(volume, kind) === undefined));
+
+const controllerOf = (object: unknown): unknown =>
+  items(field(object, "metadata", "ownerReferences")).find((one) => field(one, "controller") === true);
+
+/** Other API groups have kinds with the same names. */
+const refersTo = (kind: string, reference: unknown): boolean =>
+  field(reference, "kind") === kind && field(reference, "apiVersion") === "apps/v1";
+
+/** Implements `Cluster.podsWithOwners`. Each ReplicaSet is read once. */
+export async function readOwnedPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<OwnedPod[]> {
+  /** `undefined` if the owner is gone, is being deleted, was replaced by another of its name, or may not be read. */
+  const readOwner = async (resource: string, namespace: string, reference: unknown): Promise<unknown> => {
+    const path = `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/${resource}/${encodeURIComponent(textAt(reference, "name"))}`;
+    const owner = await access.client
+      .call({ method: "GET", path, target: machine, operation: `read ${resource}`, signal })
+      .catch((error) => {
+        if ([403, 404].includes(refusal(error)?.status ?? 0)) return undefined;
+        throw error;
+      });
+    const isCurrent = field(owner, "metadata", "uid") === field(reference, "uid") && !text(field(owner, "metadata", "deletionTimestamp"));
+    return isCurrent ? owner : undefined;
+  };
+
+  const classify = async (namespace: string, reference: unknown): Promise<OwnedPod["controller"]> => {
+    if (!refersTo("ReplicaSet", reference)) return "other";
+    const replicaSet = await readOwner("replicasets", namespace, reference);
+    if (replicaSet === undefined) return "unreadable";
+    const above = controllerOf(replicaSet);
+    if (above === undefined) return "replicas";
+    if (!refersTo("Deployment", above)) return "other";
+    const deployment = await readOwner("deployments", namespace, above);
+    if (deployment === undefined) return "unreadable";
+    return field(deployment, "spec", "strategy", "type") === "Recreate" ? "recreate" : "replicas";
+  };
+
+  const known = new Map<unknown, OwnedPod["controller"]>();
+  const pods: OwnedPod[] = [];
+  for (const pod of await listPods(access, machine, signal)) {
+    const read = podRead(pod, new Set());
+    if (!read) continue;
+    const reference = controllerOf(pod);
+    const key = `${read.namespace}/${read.owner}/${textAt(reference, "uid")}`;
+    const controller = known.get(key) ?? (await classify(read.namespace, reference));
+    known.set(key, controller);
+    pods.push({ ...podView(read), uid: read.uid, hasStorage: hasStorage(pod), controller });
+  }
+  return pods;
+}
+
+/** Implements `Cluster.missingForOwners`. */
+export async function missingForOwners(client: KubeClient, signal?: AbortSignal): Promise<string[]> {
+  const needed = permissions.filter(({ only }) => only === "owners");
+  return (await filterAsync(needed, async (permission) => !(await review(client, permission, signal)))).map(describePermission);
+}

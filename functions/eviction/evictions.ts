@@ -1,0 +1,107 @@
+import { hasEvictionCordon, isShuttingDown, type NodeView } from "#adapters/cluster/port.ts";
+import { type BaseContext, cached, createStorms, ignoreDeviceFailure, isBuiltinThat, isRecovery, minuteMs, personText } from "#events";
+import { isDownInBlackout } from "../blackout/records.ts";
+import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
+import type { Ports } from "../define.ts";
+import { leaseTimers } from "../fleet/leases.ts";
+import { leftAlone, trustNow } from "../fleet/restrictions.ts";
+import { isOnTrial } from "../fleet/trials.ts";
+import { findCrowded } from "../recovery/crowded.ts";
+import { heldByNode, holdText } from "../rules/holds.ts";
+import { fleet, nextStorms, type StormLimits } from "../rules/storms.ts";
+import type { Evictions } from "./port.ts";
+import { evictionRecord } from "./records.ts";
+import { hasReachedLimit, maxPerDay } from "./rules/limits.ts";
+
+interface EvictionSources {
+  readonly runtime: BaseContext;
+  readonly ports: Pick<Ports, "cluster" | "history" | "inventory" | "restrictions">;
+  readonly stopFile: () => string | undefined;
+  readonly storm: StormLimits;
+}
+
+type Rule = (machine: string, node: NodeView) => Promise<string | undefined> | string | undefined;
+
+const permissionsEveryMs = 5 * minuteMs;
+
+export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSources): Evictions {
+  const { claims, clock, ledger, settings, site, store } = runtime;
+  const { cluster, history, inventory, restrictions } = ports;
+  const recoveries = runtime.specs.filter(({ on }) => isBuiltinThat(isRecovery, on)).map(({ id }) => id);
+  const pastOf = async (machine: string) => (await evictionRecord.get(store, machine))?.evictions ?? [];
+  const crowded = cached(clock, () =>
+    findCrowded(cluster.seen()?.nodes ?? [], history.evidence.late, { runtime, inventory, limits: storm }),
+  );
+
+  /** People's orders to leave the Node as it is. They also keep the cordon. */
+  const byPeople: Rule = async (machine, node) => {
+    const stop = stopFile();
+    if (stop !== undefined) return `the STOP file ${stop} exists`;
+    const [freeze, hold] = await Promise.all([settings.freeze(), settings.holdOn(inventory.machine(machine), clock.now())]);
+    if (freeze) return `frozen by ${personText(freeze.by)}: ${freeze.reason}`;
+    return hold ? holdText(hold) : (heldByNode(node, clock.now()) ?? maintenanceMarks(node, site)[0]?.text);
+  };
+
+  /** A drill proves that the power can be controlled, which an eviction does not need. So the trust that is set decides. */
+  const byTrust: Rule = async (machine) => {
+    const { set } = await trustNow(machine, settings, inventory);
+    if (set !== "auto") return `its trust is ${set}`;
+    return inventory.machine(machine).pet ? "it is declared a pet" : undefined;
+  };
+
+  const asExpected: Rule = async (machine, node) => {
+    // Kubernetes overwrites the announcement when it marks the Node Unknown.
+    if (isShuttingDown(leaseTimers(runtime).leases.get(machine)?.node ?? node)) return "it has announced a shutdown";
+    const [entry, holder, trial] = await Promise.all([ledger.of(machine), claims.holder(machine), restrictions.trials.of(machine)]);
+    if (holder && !recoveries.includes(holder.function)) return `${holder.function} is working on it`;
+    return isOnTrial(trial, clock.now()) ? "a configuration is on trial" : leftAlone({ entry, hold: undefined, annotated: undefined });
+  };
+
+  /** The eviction that is under way does not count against itself. */
+  const byLimit: Rule = async (machine, { leaseRenewed }) => {
+    const earlier = (await pastOf(machine)).filter(({ lease }) => lease !== leaseRenewed);
+    return hasReachedLimit(earlier, clock.now()) ? `its pods were already evicted ${maxPerDay} times in 24 hours` : undefined;
+  };
+
+  const inMassFailure: Rule = async (machine) => {
+    if (await isDownInBlackout(store, machine, clock.now())) return "the site has had a power failure";
+    const groups = [fleet, ...inventory.machine(machine).domains];
+    const storms = nextStorms(await createStorms(store).all(), [], clock.now(), storm.cooldownMs);
+    const isAmongMany = storms.some(({ group }) => groups.includes(group)) || (await crowded())(machine);
+    return isAmongMany ? "too many machines stopped responding at once" : undefined;
+  };
+
+  let missing: readonly string[] = [];
+  return {
+    async obstacle(machine, node) {
+      if (inventory.machine(machine).evictAfter === undefined) return "it has no evictAfter";
+      if (!node) return "it has no Node";
+      for (const rule of [byTrust, byPeople, asExpected, byLimit, inMassFailure]) {
+        const why = await rule(machine, node);
+        if (why !== undefined) return why;
+      }
+      return undefined;
+    },
+    async note(machine, lease) {
+      await evictionRecord.change(store, machine, ({ evictions } = { machine, evictions: [] }) =>
+        evictions.some((one) => one.lease === lease)
+          ? undefined
+          : { machine, evictions: [...evictions, { at: clock.now(), lease }].slice(-maxPerDay) },
+      );
+    },
+    async whyCordonStays(machine, node) {
+      if (!node || !hasEvictionCordon(node, site)) return "it has no cordon of an early eviction";
+      // A Node stays Ready for a while after its machine has failed.
+      const isBack = node.ready === "true" && node.leaseRenewed !== (await pastOf(machine)).at(-1)?.lease;
+      return isBack ? await byPeople(machine, node) : "it has not returned";
+    },
+    missingPermissions: cached(
+      clock,
+      async () => {
+        missing = (await cluster.missingForOwners().catch(ignoreDeviceFailure)) ?? missing;
+        return missing;
+      },
+      permissionsEveryMs,
+    ),
+  };
+}

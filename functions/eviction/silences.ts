@@ -1,0 +1,110 @@
+import { type Controller, defineTimers, minuteMs, nodeSilent, type Round, type RuntimeContext, resyncMs, stableId } from "#events";
+import type { Ports } from "../define.ts";
+import { type Lease, leaseTimers } from "../fleet/leases.ts";
+import { leastGraceMs } from "../recovery/grace.ts";
+import { lateMs } from "../recovery/rules/evidence.ts";
+import { lossTimers } from "../recovery/watched.ts";
+import { whyNotSilent } from "./life.ts";
+import { evictAfterMs } from "./rules/limits.ts";
+
+/** What is known of a machine since its lease became late. Times are on the monotonic clock. */
+interface Silence {
+  lease: Lease;
+  /** Its last renewal, or the last probe that it has answered. */
+  aliveAt: number;
+  checkAt: number;
+  /** The last check has found it silent, and nothing that forbids an eviction. */
+  isClear: boolean;
+  isReported: boolean;
+  /** What the last check has found instead. */
+  whyNot?: string | undefined;
+}
+
+const silenceTimers = defineTimers(() => new Map<string, Silence>());
+
+const tickMs = 1000;
+const probeEveryMs = 5000;
+const obstacleEveryMs = 15_000;
+/** By then Kubernetes has evicted the pods itself. */
+const giveUpMs = 10 * minuteMs;
+const maxChecks = 32;
+
+/** Starts `evict-early`, once for each silence, when a machine's lease, kubelet and Talos have been silent for its `evictAfter`. */
+export function silencesController(runtime: RuntimeContext, ports: Ports, graceMs: number): Controller & { wake(): void } {
+  const { bus, clock, log, site } = runtime;
+  const { evictions, history, inventory } = ports;
+  const checking = new Set<Silence>();
+  let wake: (() => void) | undefined;
+
+  /** Adds the leases that have become late, and forgets those that were renewed. */
+  const openSilences = (): Silence[] => {
+    if (history.evidence.late.size === 0) return [];
+    const [{ leases }, silences] = [leaseTimers(runtime), silenceTimers(runtime)];
+    for (const [machine, silence] of silences) {
+      // After a reload, the lease is a copy.
+      const lease = leases.get(machine);
+      if (lease?.renewedAt === silence.lease.renewedAt && inventory.has(machine)) silence.lease = lease;
+      else silences.delete(machine);
+    }
+    for (const machine of history.evidence.late) {
+      const lease = leases.get(machine);
+      // A Node that was Unknown from the start has not been seen to fail.
+      if (!lease || lease.node.ready === "unknown" || silences.has(machine) || !inventory.machine(machine).evictAfter) continue;
+      silences.set(machine, { lease, aliveAt: lease.renewedAt, checkAt: 0, isClear: false, isReported: false });
+    }
+    return [...silences.values().filter(({ isReported, lease }) => !isReported && clock.mono() - lease.renewedAt < giveUpMs)];
+  };
+
+  const check = async (silence: Silence, signal: AbortSignal): Promise<void> => {
+    const { machine, node } = silence.lease;
+    silence.checkAt = clock.mono() + probeEveryMs;
+    const obstacle = await evictions.obstacle(machine, ports.cluster.index?.()?.byMachine.get(machine) ?? node);
+    const life = obstacle === undefined ? await whyNotSilent(machine, ports, signal) : undefined;
+    if (obstacle !== undefined) silence.checkAt = clock.mono() + obstacleEveryMs;
+    if (life !== undefined) silence.aliveAt = clock.mono();
+    const whyNot = obstacle ?? life;
+    if (whyNot !== undefined && silence.whyNot === undefined)
+      log.note("info", `${machine}: its lease is late, but no pod is evicted: ${whyNot}`);
+    silence.isClear = whyNot === undefined;
+    silence.whyNot = whyNot;
+  };
+
+  const isDue = ({ aliveAt, isClear, lease: { machine, node } }: Silence): boolean => {
+    const now = clock.mono();
+    const { seeingSince = now } = lossTimers(runtime);
+    // Without a fresh lease of another Node, the API or this instance's own network may have failed.
+    const seesOthers = now - leaseTimers(runtime).newestAt < lateMs(node) && now - seeingSince >= Math.max(graceMs, leastGraceMs);
+    return isClear && seesOthers && now - aliveAt >= (evictAfterMs(inventory.machine(machine), node) ?? Number.POSITIVE_INFINITY);
+  };
+
+  const report = async (silence: Silence): Promise<void> => {
+    const { machine, node } = silence.lease;
+    const { leaseRenewed: lease = "" } = node;
+    await bus.publish(nodeSilent, { machine, lease }, { id: stableId("silent", machine, lease), source: `lightsout/${site}/evictions` });
+    silence.isReported = true;
+  };
+
+  return {
+    name: "silences",
+    task: "find silent machines for early eviction",
+    // The leader may have run on the machine that has failed.
+    runsOn: "all",
+    everyMs: tickMs,
+    wake: () => wake?.(),
+    watch(context) {
+      ({ wake } = context);
+      return () => undefined;
+    },
+    async reconcile({ each, track }: Round): Promise<number> {
+      const silences = openSilences();
+      await each(silences.filter(isDue), 8, report);
+      // The round does not wait for a probe, which takes seconds.
+      for (const silence of silences) {
+        if (silence.isReported || checking.has(silence) || checking.size >= maxChecks || clock.mono() < silence.checkAt) continue;
+        checking.add(silence);
+        void track("probe", (signal) => check(silence, signal)).then(() => checking.delete(silence));
+      }
+      return silences.length > 0 ? tickMs : resyncMs;
+    },
+  };
+}

@@ -1,0 +1,107 @@
+import { earlyEviction, type PodIdentity } from "#adapters/cluster/port.ts";
+import { listed, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { whyNotSilent } from "../life.ts";
+import { isWorkload, whyPodStays } from "../rules/pods.ts";
+
+/** A machine that has not renewed its lease since `lease`. */
+interface Silence {
+  readonly machine: string;
+  readonly lease: string;
+}
+
+type Refused = PodIdentity & { readonly why: string };
+
+/** The pods that were evicted, as `namespace/name`, and those that were not. */
+interface Eviction {
+  readonly evicted: readonly string[];
+  readonly refused: readonly Refused[];
+}
+
+const nameOf = ({ name, namespace }: PodIdentity): string => `${namespace}/${name}`;
+const withReason = (pod: Refused): string => `${nameOf(pod)} (${pod.why})`;
+
+/** Every write is preceded by this check in the same step, because a run may be resumed much later. */
+async function whyStop({ lease, machine }: Silence, { cluster, evictions }: Ports, signal: AbortSignal): Promise<string | undefined> {
+  const node = await cluster.node(machine, signal);
+  return node && node.leaseRenewed !== lease ? "it has renewed its lease" : await evictions.obstacle(machine, node);
+}
+
+/** Returns why nothing is evicted, or `null` if the machine is still silent and nothing forbids the eviction. */
+export const confirmSilence = (silence: Silence, step: Step, ports: Ports): Promise<string | null> =>
+  step.read(
+    "see that it is still silent",
+    async (signal) => (await whyNotSilent(silence.machine, ports, signal)) ?? (await whyStop(silence, ports, signal)) ?? null,
+  );
+
+/** Returns the pods that need no fence, and a text about the others. */
+export const findStatelessPods = (
+  { machine }: Silence,
+  step: Step,
+  { cluster }: Ports,
+): Promise<{ readonly stateless: readonly PodIdentity[]; readonly kept: string }> =>
+  step.read("find its stateless pods", async (signal) => {
+    const pods = (await cluster.podsWithOwners(machine, signal))
+      .filter(isWorkload)
+      .map((pod) => ({ pod: { name: pod.name, namespace: pod.namespace, uid: pod.uid }, why: whyPodStays(pod) }));
+    const kept = pods.flatMap(({ pod, why }) => (why === undefined ? [] : withReason({ ...pod, why })));
+    return {
+      stateless: pods.flatMap(({ pod, why }) => (why === undefined ? pod : [])),
+      kept: kept.length > 0 ? `left in place: ${listed(kept)}` : "no workload is left on it",
+    };
+  });
+
+/** Cordons the machine, unless a recovery has already. Returns why the eviction must stop, or `null`. */
+export const cordonSilent = (silence: Silence, step: Step, ports: Ports): Promise<string | null> =>
+  step.run("cordon", async (signal) => {
+    const why = await whyStop(silence, ports, signal);
+    if (why !== undefined) return why;
+    // The record comes first, because it tells a stale Ready from a return.
+    await ports.evictions.note(silence.machine, silence.lease);
+    await ports.cluster.cordon(silence.machine, earlyEviction, signal);
+    return null;
+  });
+
+/**
+ * Evicts the pods. A disruption budget may allow more once the first replacements are Ready, so refused pods are retried until Kubernetes
+ * would delete them itself.
+ */
+export async function evictPods(silence: Silence, pods: readonly PodIdentity[], step: Step, ports: Ports): Promise<Eviction> {
+  const attempt = async (some: readonly PodIdentity[], signal: AbortSignal) => {
+    const stop = await whyStop(silence, ports, signal);
+    const refused: Refused[] = [];
+    for (const pod of some) {
+      const why = stop ?? (await ports.cluster.evict(silence.machine, pod, signal));
+      if (why !== undefined) refused.push({ ...pod, why });
+    }
+    return { refused, isOver: stop !== undefined || refused.length === 0 };
+  };
+  const first = await step.run("evict its stateless pods", (signal) => attempt(pods, signal), { timeout: "2m" });
+  let { refused } = first;
+  if (!first.isOver) {
+    // Later attempts are recorded only when they end. After a crash they repeat, which an evicted pod accepts.
+    let left = refused;
+    const retry = async (signal: AbortSignal): Promise<{ refused: Refused[] } | undefined> => {
+      const next = await attempt(left, signal);
+      left = next.refused;
+      return next.isOver ? { refused: left } : undefined;
+    };
+    const last = await step.until("retry the refused evictions", retry, { every: "5s", within: "5m", timeout: "1m", expectsTimeout: true });
+    ({ refused } = last ?? (await step.read("note the refused evictions", () => ({ refused: left }))));
+  }
+  const stayed = new Set(refused.map(({ uid }) => uid));
+  return { evicted: pods.filter(({ uid }) => !stayed.has(uid)).map(nameOf), refused };
+}
+
+/** Says what was evicted and what stays, in the run's result and in an Event on the Node. */
+export async function reportEviction({ machine }: Silence, eviction: Eviction, kept: string, step: Step, ports: Ports): Promise<void> {
+  const { evicted, refused } = eviction;
+  const parts = [
+    evicted.length > 0 && `evicted ${listed(evicted)}`,
+    refused.length > 0 && `not evicted: ${listed(refused.map(withReason))}`,
+  ];
+  const result = [...parts, kept].filter(Boolean).join("; ");
+  const message = `silent, and cordoned by run ${step.self.run}: ${result}`;
+  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutEvictedEarly", message, type: "Warning" }));
+  step.endsAs(evicted.length > 0 ? undefined : "needless", result);
+}

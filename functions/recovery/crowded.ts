@@ -1,0 +1,22 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import type { BaseContext } from "#events";
+import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { fromPicture, readOutage, withFailureTimes } from "./outage.ts";
+import { withLateAsUnknown } from "./rules/evidence.ts";
+
+/**
+ * Returns a test for whether a machine is one of too many with a late lease. Unlike a storm, this counts machines that are off too: their
+ * pods would all crowd onto the rest.
+ */
+export async function findCrowded(
+  nodes: readonly NodeView[],
+  late: ReadonlySet<string>,
+  { inventory, limits, runtime }: { readonly runtime: BaseContext; readonly inventory: Inventory; readonly limits: StormLimits },
+): Promise<(machine: string) => boolean> {
+  if (late.size < 2) return () => false;
+  const [expected, sources] = [withLateAsUnknown(nodes, late), await fromPicture(runtime, inventory)];
+  const outage = await withFailureTimes(await readOutage(expected, sources), expected, sources, limits);
+  const groups = new Set(stormsIn(outage, limits));
+  return (machine) => [fleet, ...inventory.machine(machine).domains].some((group) => groups.has(group));
+}

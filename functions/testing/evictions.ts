@@ -1,0 +1,73 @@
+import { type Cluster, hasEvictionCordon, type OwnedPod, type PodView } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Evictions } from "../eviction/port.ts";
+import type { MachineRestrictions } from "../fleet/restrictions.ts";
+import type { FakeApi, FakePod } from "./faults.ts";
+import type { FakeMachine } from "./machine.ts";
+
+type FakeOwners = Pick<Cluster, "evict" | "missingForOwners" | "podsWithOwners"> & { removeEvicted(): void };
+
+const uidOf = ({ name, namespace = "default" }: FakePod): string => `uid-${namespace}-${name}`;
+
+function controllerOf({ controller, owner = "" }: FakePod, api: FakeApi): OwnedPod["controller"] {
+  if (!/^(Deployment|ReplicaSet)\//.test(owner)) return "other";
+  return api.hidesOwners ? "unreadable" : (controller ?? "replicas");
+}
+
+/** The owners and evictions of the fake cluster. A ReplicaSet replaces a pod as soon as it is marked for deletion. */
+export function createFakeOwners(
+  api: FakeApi,
+  of: (machine: string, operation: string) => FakeMachine,
+  viewOf: (pod: FakePod) => PodView,
+): FakeOwners {
+  const withEvicted = new Set<FakeMachine>();
+  return {
+    podsWithOwners: async (name) =>
+      of(name, "read pods").pods.map((pod) => ({
+        ...viewOf(pod),
+        uid: uidOf(pod),
+        hasStorage: Boolean(pod.hasClaims || pod.hostPath || pod.volumes?.length || pod.irreplaceable === "local-volume"),
+        controller: controllerOf(pod, api),
+      })),
+    missingForOwners: async () => (api.hidesOwners ? ["get replicasets.apps", "get deployments.apps"] : []),
+    async evict(name, { uid }) {
+      const machine = of(name, "evict a pod");
+      const pod = machine.pods.find((one) => uidOf(one) === uid && !one.evicted);
+      if (pod?.blockedBy !== undefined) return `PodDisruptionBudget ${pod.blockedBy}`;
+      // The scheduler knows a pod by its object, so it binds that again as the replacement.
+      machine.pods = machine.pods.map((one) => (one === pod ? { ...one, evicted: true } : one));
+      withEvicted.add(machine);
+      return undefined;
+    },
+    removeEvicted() {
+      for (const machine of withEvicted) {
+        if (!machine.reports()) continue;
+        machine.pods = machine.pods.filter(({ evicted }) => !evicted);
+        withEvicted.delete(machine);
+      }
+    },
+  };
+}
+
+/** The port `evictions` without a store: only the configuration and the fake restrictions forbid an eviction. */
+export function createFakeEvictions(
+  cluster: Cluster,
+  inventory: Inventory,
+  restrictions: Pick<MachineRestrictions, "whyLeftAlone">,
+): Evictions {
+  const leases = new Map<string, string>();
+  return {
+    async obstacle(machine) {
+      const { evictAfter, trust } = inventory.machine(machine);
+      if (evictAfter === undefined) return "it has no evictAfter";
+      return trust === "auto" ? await restrictions.whyLeftAlone(machine) : `its trust is ${trust}`;
+    },
+    note: async (machine, lease) => void leases.set(machine, lease),
+    async whyCordonStays(machine, node) {
+      if (!node || !hasEvictionCordon(node, inventory.site)) return "it has no cordon of an early eviction";
+      const isBack = node.ready === "true" && node.leaseRenewed !== leases.get(machine);
+      return isBack ? await restrictions.whyLeftAlone(machine) : "it has not returned";
+    },
+    missingPermissions: () => cluster.missingForOwners(),
+  };
+}

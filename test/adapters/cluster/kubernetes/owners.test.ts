@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { earlyEviction } from "#adapters/cluster/port.ts";
+import { whyPodStays } from "#functions/eviction/rules/pods.ts";
+import { createRack, until } from "./rack.ts";
+
+test("a pod is stateless only if its volumes and all its owners say so", async () => {
+  const { api, cluster } = await createRack({ gpus: 0 });
+  const add = (name, volume = undefined) => api.addPod({ name, node: "w1", ...(volume && { volumes: [{ name: "v", ...volume }] }) });
+  const changeSet = (name, metadata) => {
+    const set = api.object("replicasets", name, "default");
+    api.put("replicasets", { ...set, metadata: { ...set.metadata, ...metadata } });
+  };
+  const addOwned = (name, type, reference = {}) => {
+    add(name);
+    api.put("deployments", {
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      metadata: { name, namespace: "default" },
+      spec: { strategy: { type } },
+    });
+    const { uid } = api.object("deployments", name, "default").metadata;
+    changeSet(name, { ownerReferences: [{ apiVersion: "apps/v1", kind: "Deployment", name, uid, controller: true, ...reference }] });
+  };
+  for (const kind of ["emptyDir", "projected", "persistentVolumeClaim", "ephemeral", "hostPath", "csi", "nfs"])
+    add(kind.toLowerCase(), { [kind]: {} });
+  addOwned("rolling", "RollingUpdate");
+  addOwned("recreate", "Recreate");
+  addOwned("rollout", "RollingUpdate", { apiVersion: "argoproj.io/v1alpha1", kind: "Rollout" });
+  addOwned("gone", "RollingUpdate", { name: "none" });
+  addOwned("replaced", "RollingUpdate", { uid: "earlier" });
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet" });
+  api.addPod({ name: "pet", node: "w1", labels: { "lightsout.dev/pet": "true" } });
+  api.addPod({ name: "marked", node: "w1", annotations: { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" } });
+  const stateless = async () => (await cluster.podsWithOwners("m1")).flatMap((pod) => (whyPodStays(pod) ? [] : pod.name)).toSorted();
+  expect([await stateless(), await cluster.missingForOwners()]).toEqual([["emptydir", "projected", "rolling"], []]);
+
+  api.deny("get", "replicasets");
+  expect([await stateless(), await cluster.missingForOwners()]).toEqual([[], ["get replicasets.apps"]]);
+});
+
+test("a pod of a silent Node is replaced while it still terminates, within its budget, and a run takes the cordon over", async () => {
+  const { api, cluster, hosts } = await createRack({ gpus: 0 });
+  for (const name of ["web-a", "web-b"]) api.addPod({ name, node: "w1", labels: { app: "web" } });
+  api.addPod({ name: "only", node: "w1" });
+  api.addPdb({ name: "web", minAvailable: 1, matchLabels: { app: "web" } });
+  api.addPdb({ name: "only", minAvailable: 1, matchLabels: { app: "only" } });
+  const pods = Object.fromEntries((await cluster.podsWithOwners("m1")).map((pod) => [pod.name, pod]));
+  await cluster.cordon("m1", earlyEviction);
+  hosts[0].faults.hang = true;
+  expect(await cluster.evict("m1", pods["web-a"])).toBeUndefined();
+  expect(await cluster.evict("m1", pods["web-a"])).toBeUndefined();
+  expect(await cluster.evict("m1", pods.only)).toContain("disruption budget only");
+  await until(async () => expect(await cluster.evict("m1", pods["web-b"])).toBeUndefined());
+  await until(async () => expect(await cluster.pods("m2")).toMatchObject([{ phase: "Running" }, { phase: "Running" }]));
+  expect((await cluster.pods("m1")).flatMap(({ deleting, name }) => (deleting ? name : []))).toEqual(["web-a", "web-b"]);
+
+  expect(await cluster.cordon("m1", { run: "recovery", inherited: [] })).toBe("ours");
+  expect([await cluster.cordon("m1", earlyEviction), await cluster.uncordon("m1", earlyEviction)]).toEqual(["theirs", "theirs"]);
+  expect(await cluster.node("m1")).toMatchObject({ unschedulable: true, cordonedBy: "lab/recovery" });
+});
