@@ -26,7 +26,11 @@ export const machineRebootRequested = defineEvent("machine-reboot-requested", {
   key: (data) => data.machine,
 });
 
-/** Power a machine on and bring it back into service. */
+/**
+ * Power a machine on and bring it back into service.
+ * @example
+ * await step.emit(`on ${machine}`, powerOnRequested, { machine, reason: "morning" });
+ */
 export const powerOnRequested = defineEvent("power-on-requested", {
   origin: "operator",
   schema: machineOrder,
@@ -37,6 +41,8 @@ export const powerOnRequested = defineEvent("power-on-requested", {
 /**
  * Take a machine out of service and power it off. `hard` cuts the power; otherwise the operating system is asked to shut down. `fence`
  * implies `hard`, and then releases the machine's pods and volumes.
+ * @example
+ * await step.emit(`off ${machine}`, powerOffRequested, { machine, reason: "night", hard: false });
  */
 export const powerOffRequested = defineEvent("power-off-requested", {
   origin: "operator",
