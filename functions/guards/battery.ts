@@ -13,7 +13,7 @@ import { changesFirmware } from "../firmware/rules/journal.ts";
 import { type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { traitsOf } from "../rules/traits.ts";
-import { type Answer, allow, type BuiltinGuard, held, refuse, wait } from "../rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, refuse, wait, withAdaptedChecks } from "../rules/verdict.ts";
 import { batteryReason, coldStartObstacle, dueSince } from "../ups/rules/battery.ts";
 import { supplyOf } from "../ups/rules/ups-status.ts";
 
@@ -95,12 +95,5 @@ export function obeyingBattery(guard: BuiltinGuard): BuiltinGuard {
       // The run goes on as soon as the hold is released.
       return guard.name === "hold" && answer.says === "refuse" ? wait(answer.reason) : answer;
     };
-  const { atGate, check, preview, withdrawsQuestions = false } = guard;
-  return {
-    ...guard,
-    withdrawsQuestions,
-    check: adapt(check),
-    ...(atGate && { atGate: adapt(atGate) }),
-    ...(preview && { preview: adapt(preview) }),
-  };
+  return withAdaptedChecks(guard, adapt);
 }

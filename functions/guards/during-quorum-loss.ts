@@ -2,7 +2,7 @@ import type { ActIntent, Guard } from "#events";
 import { approvalItems, childStepOf, type QuorumPlan, quorumApproval } from "../control-plane/rules/quorum-loss.ts";
 import type { Ports } from "../define.ts";
 import { restoresQuorum } from "../rules/acts.ts";
-import { type AnswerOrQuestion, allow, type BuiltinGuard } from "../rules/verdict.ts";
+import { type AnswerOrQuestion, allow, type BuiltinGuard, withAdaptedChecks } from "../rules/verdict.ts";
 
 /** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
 const replaced: readonly string[] = ["maintenance", "storm", "repeat", "burst", "quorum"];
@@ -22,12 +22,5 @@ export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports,
     (judge: Guard["check"]): Guard["check"] =>
     (intent) =>
       restoresQuorum(intent) ? judgeWith(judge, intent) : judge(intent);
-  const { atGate, check, preview, withdrawsQuestions = false } = guard;
-  return {
-    ...guard,
-    withdrawsQuestions,
-    check: adapt(check),
-    ...(atGate && { atGate: adapt(atGate) }),
-    ...(preview && { preview: adapt(preview) }),
-  };
+  return withAdaptedChecks(guard, adapt);
 }

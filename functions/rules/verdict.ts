@@ -25,3 +25,15 @@ export const ask = (reason: string): AnswerOrQuestion => ({ says: "ask", reason 
 
 /** Refuses a run that has not acted yet. A run that has acted waits, and keeps what it has set, such as a cordon. */
 export const held = (intent: Pick<ActIntent, "first">, reason: string): Answer => (intent.first ? refuse(reason) : wait(reason));
+
+/** The same guard, with each of its checks wrapped by `adapt`. */
+export function withAdaptedChecks(guard: BuiltinGuard, adapt: (judge: Guard["check"]) => Guard["check"]): BuiltinGuard {
+  const { atGate, check, preview, withdrawsQuestions = false } = guard;
+  return {
+    ...guard,
+    withdrawsQuestions,
+    check: adapt(check),
+    ...(atGate && { atGate: adapt(atGate) }),
+    ...(preview && { preview: adapt(preview) }),
+  };
+}
