@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
+import { awakeFor } from "./scale.ts";
 
 /**
  * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as unresponsive. The recovery
@@ -39,6 +40,7 @@ export const nodeReturnedLate = defineEvent("node-returned-late", {
     bootBefore: z.string().nullable(),
     systemBefore: z.string().nullable(),
     daemonSets: z.array(z.string()).optional(),
+    awakeFor: awakeFor.optional(),
   }),
   key: (data) => data.machine,
 });

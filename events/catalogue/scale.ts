@@ -3,7 +3,8 @@ import { defineEvent } from "../define-event.ts";
 import { type Duration, durationPattern, isDuration, milliseconds } from "../duration.ts";
 import { machine, reason } from "./fields.ts";
 
-const awakeFor = z
+/** How long a machine stays awake after a wake. */
+export const awakeFor = z
   .string()
   .regex(durationPattern, "use a duration such as 30m or 2h")
   .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<Duration>;

@@ -114,6 +114,7 @@ export function createGuards(
     fenceGuard(ports, runtime, node),
     maintenanceGuard(ports, options, node),
     againGuard({
+      ledger: runtime.ledger,
       functions: runtime.specs,
       incident,
       async repairs(machine) {

@@ -8,6 +8,7 @@ import {
   type Guard,
   type Incident,
   isRecovery,
+  type Ledger,
   lastAct,
   maxClockSkewMs,
   milliseconds,
@@ -29,10 +30,11 @@ import { allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 /**
  * Allows one power cycle per failure; a second one needs approval. Requesting a recovery is such an approval, but the machine first gets
  * time to boot. Power cycles by a repair count too, until the machine has been healthy for a while, as do those after a hung reboot in an
- * upgrade or configuration change, and those while etcd had no quorum.
+ * upgrade or configuration change, and those while etcd had no quorum. So does a power-on from which the machine has not come back.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
+  ledger: Pick<Ledger, "of">;
   /** What repairs have tried for the trouble that the machine has now. */
   repairs?: (machine: string) => Promise<readonly Attempt[]>;
   functions: readonly FunctionSpec[];
@@ -46,6 +48,13 @@ export function againGuard(options: {
     type === controlPlaneLost.type ||
     options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
   const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
+  /** The run of a power-on that has timed out, until its machine is back. The incident may have been opened only after that run. */
+  const failedStarts = async (machine: string): Promise<readonly RunSummary[]> => {
+    const { event, partly, since = "", want } = await options.ledger.of(machine);
+    if (want !== "on" || partly === undefined) return [];
+    const recent = await options.runs.since(Date.parse(since) - maxClockSkewMs, machine);
+    return recent.filter((run) => run.event.id === event && outcomeOfRun(run)?.code === "not-booted");
+  };
   return {
     name: "again",
     // An earlier power cycle stays a fact. The return of the machine ends the question through `overtakenBy`.
@@ -69,13 +78,14 @@ export function againGuard(options: {
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
       // While such a change has the machine, no incident is opened for its silence.
       const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);
-      for (const other of [...others, ...repairs, ...changes]) {
+      const earlier = [...repairs, ...(await failedStarts(machine))];
+      for (const other of [...others, ...earlier, ...changes]) {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
         const hasHung = changes.includes(other) && bootEndedByCut(entries) === open?.bootID;
         if (
           at === undefined ||
-          !(repairs.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
+          !(earlier.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
         )
           continue;
         if (isOrderedRecovery(intent)) {

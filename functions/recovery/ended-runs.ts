@@ -2,6 +2,7 @@
 import {
   type ActVerb,
   builtinTypeOf,
+  type Duration,
   type Entry,
   type FunctionSpec,
   isEventOf,
@@ -13,6 +14,7 @@ import {
   type Runs,
   type RuntimeContext,
   readJournal,
+  wakeRequested,
 } from "#events";
 import type { NotedBefore } from "../probes/late-return.ts";
 import type { TalosVerdict } from "../probes/talos-health.ts";
@@ -32,7 +34,7 @@ import {
 export interface EndedRun {
   readonly run: string;
   readonly function: string;
-  readonly noted: NotedBefore & { readonly daemonSets: string[] };
+  readonly noted: NotedBefore & { readonly daemonSets: string[]; readonly awakeFor?: Duration };
   readonly isRecovery: boolean;
   /** Its function only stops, starts or restarts machines. */
   readonly onlySwitches: boolean;
@@ -101,10 +103,18 @@ export async function readEndedRun(
   }
   const type = builtinTypeOf(run.event);
   const spec = runtime.specs.find((one) => one.id === run.function);
+  const isWake = started?.is === "started" && isEventOf(wakeRequested, started.event);
+  const awakeFor = isWake ? wakeRequested.schema.parse(started.event.data).for : undefined;
   return {
     ...ending,
     function: run.function,
-    noted: { machine, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries), daemonSets: Object.keys(agentsIn(entries)) },
+    noted: {
+      machine,
+      bootBefore: bootIdIn(entries),
+      systemBefore: systemIn(entries),
+      daemonSets: Object.keys(agentsIn(entries)),
+      ...(awakeFor && { awakeFor }),
+    },
     isRecovery: isRecovery(type),
     onlySwitches: isRecovery(type) || (spec !== undefined && onlySwitches(spec)),
     hasSwitched: lastAct(entries, (verb) => verb !== "cordon") !== undefined,

@@ -114,9 +114,7 @@ test("machines that do not come back are named at the end and do not delay the o
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("failed");
   const last = (await lastOf(rig, run)) ?? "";
-  expect(last).toContain(
-    "3 of 8 machines did not come back: ssd-02 (failed: ssd-02 was powered on, but did not rejoin the cluster in time",
-  );
+  expect(last).toContain("3 of 8 machines did not come back: ssd-02 (failed: ssd-02 is on, but did not rejoin the cluster in time");
   expect(last).toContain("gpu-02 (parked: ");
   for (const name of ["cp-01", "cp-02", "cp-03", "ssd-01", "gpu-03"]) expect(rig.world.machine(name).isReady(), name).toBe(true);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { builtinFunctions } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
-import { serves } from "../mains-site.ts";
+import { serves, startOnUps } from "../mains-site.ts";
 import { startRig } from "../rig.ts";
 import { startAsleep } from "../scaling/site.ts";
 
@@ -65,6 +65,47 @@ test.for(["off", "on"])("a power-on that leaves no mark is completed when its ma
   expect([await problems(), box.did.on]).toEqual([[], power === "off" ? 1 : 0]);
 });
 
+test("a machine that has not come back from a power-on is not power-cycled without approval", async () => {
+  const { box, problems, rig, say } = await start();
+  box.host.bootMs = lateMs;
+  box.press("off");
+  const run = await say("power-on-requested");
+  expect([await rig.ended(run), (await rig.summary(run)).reason]).toEqual(["failed", expect.stringContaining("not be power-cycled again")]);
+  await rig.until("it is Ready", () => box.isReady());
+  await rig.clock.sleep(4 * minutes);
+  expect([box.writes.map(({ verb }) => verb), serves(box), await problems()]).toEqual([["power-on"], true, []]);
+});
+
+test("a power-on that finds a hung machine on does not rule out the recovery that follows", async () => {
+  const { box, rig, say } = await start();
+  box.hang();
+  const run = await say("power-on-requested");
+  expect([await rig.ended(run), (await rig.summary(run)).reason]).toEqual(["failed", expect.not.stringContaining("power-cycled again")]);
+  await rig.until("it is recovered", () => box.did.on === 1 && serves(box));
+});
+
+test("a machine that comes late from a cold start serves, and nothing stays listed", async () => {
+  const { box, comesLate, problems, quarantine, rig } = await start();
+  box.host.bootMs = lateMs;
+  for (const one of rig.world.machines()) one.press("off");
+  await rig.answer(await rig.say("cold-start-requested", {}), true);
+  await comesLate();
+  expect([serves(box), await quarantine(), await problems(), box.did.on]).toEqual([true, undefined, [], 1]);
+});
+
+test("a machine that comes late after its battery shutdown serves, and nothing stays listed", async () => {
+  const { attention, box, clock, device, runsOf, runtime, until } = await startOnUps({});
+  device.set("OB");
+  await until("it is shut down", () => box.power() === "off");
+  await clock.sleep(minutes);
+  box.host.bootMs = lateMs;
+  device.set("OL");
+  await until("it is Ready", () => box.did.on === 1 && box.isReady());
+  await clock.sleep(4 * minutes);
+  expect((await runsOf(box.name)).find((run) => run.function === "battery-back").outcome.status).toBe("failed");
+  expect([serves(box), (await runtime.ledger.of(box.name)).quarantine, await attention(), box.did.on]).toEqual([true, undefined, [], 1]);
+});
+
 test("a machine that comes late from NVSentinel's reboot serves, and loses the label", async () => {
   const { box, comesLate, quarantine } = await start(["recovery", "gpus", "repair"], { gpus: 1 });
   box.host.bootMs = lateMs;
@@ -115,6 +156,17 @@ test("a machine that wakes late gets the pod that it was woken for", async () =>
   const { entry, learned } = await site.ports.capacity.of(machine);
   expect([site.world.workloads.running("render"), await site.attention()]).toEqual([[machine], []]);
   expect([entry.asleep, learned.sleep, box.did.on]).toEqual([undefined, undefined, 1]);
+});
+
+test("a machine that wakes late stays awake for as long as was requested", async () => {
+  const site = await startAsleep({ machines: [{ name: machine, gpus: 1 }] });
+  const box = site.world.machine(machine);
+  box.host.bootMs = lateMs;
+  expect(await site.ended(await site.say("wake-requested", { machine, for: "40m" }))).toBe("failed");
+  await site.until("it serves", () => serves(box));
+  await site.clock.sleep(35 * minutes);
+  expect(serves(box)).toBe(true);
+  await site.until("it sleeps again", () => box.power() === "off");
 });
 
 test("a machine that wakes late with another version of Talos stays quarantined", async () => {
