@@ -70,7 +70,10 @@ test.skipIf(!python)("grpcio scales a pool to zero and back with the messages of
   expect((await call("NodeGroupForNode", { node })).nodeGroup.id).toBe(id);
   expect((await call("NodeGroupForNode", { node: { name: "other-1" } })).nodeGroup.id).toBe("");
   expect(await instances()).toMatchObject([{ id: providerID, status: { instanceState: "instanceRunning", errorInfo: { errorCode: "" } } }]);
-  expect((await call("NodeGroupDecreaseTargetSize", { id, delta: -1 })).error).toMatch(/^FAILED_PRECONDITION: only 0 of 1/);
+  expect([await call("NodeGroupDecreaseTargetSize", { id, delta: -1 }), await call("NodeGroupTargetSize", { id })]).toEqual([
+    {},
+    { targetSize: 1 },
+  ]);
 
   const generations = [
     ["old", "Time", (seconds: number) => ({ duration: `${seconds}000000000` })],
