@@ -161,6 +161,33 @@ describe("who is told, and when", () => {
     expect(world.machine("cp-1").power()).toBe("on");
   });
 
+  test("the digest begins with three problems of machines that are down", async () => {
+    const { pass, phones, raise } = await startPeople({ yaml: "timezone: Asia/Shanghai", notify: { news: ["vic"] } });
+    await raise("noise");
+    await raise("dust", { severity: "news", down: true });
+    for (const id of ["a", "b", "c", "d"]) await raise(id, { down: true });
+    await pass(55);
+    expect(phones.of("vic").at(-1).lines).toEqual([
+      "There is a",
+      "There is b",
+      "There is c",
+      "Lightsout had nothing to do.",
+      "There is dust",
+    ]);
+  });
+
+  test("status names a lost machine before a problem does, and only once afterwards", async () => {
+    const { pass, phones, raise, world } = await startPeople();
+    const linesOfStatus = async () => (await phones.write("vic", "status")).split("\n");
+    await raise("noise", { severity: "normal" });
+    world.machine("worker-1").hang();
+    await pass(2);
+    expect((await linesOfStatus()).slice(1)).toEqual(["worker-1 is lost.", "1 problem needs attention:", "There is noise"]);
+    await pass(10);
+    const question = expect.stringMatching(/^worker-1 stopped responding/);
+    expect((await linesOfStatus()).slice(1)).toEqual(["2 problems need attention:", question, "There is noise"]);
+  });
+
   test("news and what was done are one digest at 09:00, also after a restart", async () => {
     const { pass, phones, process, raise, start } = await startPeople({ yaml: "timezone: Asia/Shanghai", notify: { news: ["vic"] } });
     await raise("dust", { severity: "news" });
