@@ -23,7 +23,7 @@ export async function requestedEnd(context: RunContext): Promise<End | undefined
     ...(spec.cancelOn ? [bus.since(spec.cancelOn, name.key, position)] : []),
   ]);
   const [first] = events.flat().sort((a, b) => a.position - b.position);
-  if (first) return endOf(first, spec, name);
+  if (first) return endOf(first, spec, name, runtime.site);
   return (await isResolved(context)) ? alertResolved : await parentCancelled(context);
 }
 
@@ -67,10 +67,17 @@ export async function cancelChildren(
 /**
  * Returns how this event ends a run, if it does. Without `spec` (the function no longer exists), only events about the run itself count.
  */
-export function endOf({ event }: StoredEvent, spec: FunctionSpec | undefined, name: RunName): Extract<End, { kind: "finish" }> | undefined {
+export function endOf(
+  { event }: StoredEvent,
+  spec: FunctionSpec | undefined,
+  name: RunName,
+  site: string,
+): Extract<End, { kind: "finish" }> | undefined {
   if (event.subject === name.run && isEventOf(runCancelRequested, event)) {
     const { reason } = event.data as { reason?: string };
-    return { kind: "finish", status: "cancelled", reason: `by ${event.lsactor ?? event.source}${reason ? `: ${reason}` : ""}` };
+    const sender = runOfSource(site, event.source);
+    const by = event.lsactor ?? (sender === undefined ? event.source : `run ${sender}`);
+    return { kind: "finish", status: "cancelled", reason: `by ${by}${reason ? `: ${reason}` : ""}` };
   }
   if (event.subject === name.run && isEventOf(runSuperseded, event)) {
     const { by, function: who, urgent } = event.data as { by: string; function: string; urgent?: true };

@@ -75,8 +75,8 @@ export function createRunSignals(
 }
 
 /** Passes on an event that ends the run, or a decision about its parked act. The run reads all other events itself when it is woken. */
-function passOn({ context: { spec, name, position, control }, decisions }: ActiveRun, item: StoredEvent): void {
-  const why = item.position > position ? endOf(item, spec, name) : undefined;
+function passOn({ context: { spec, name, position, control, runtime }, decisions }: ActiveRun, item: StoredEvent): void {
+  const why = item.position > position ? endOf(item, spec, name, runtime.site) : undefined;
   if (why) control.end(why);
   if (isEventOf(runResumeRequested, item.event) && item.event.subject === name.run) decisions.push(item as ActiveRun["decisions"][number]);
 }

@@ -75,7 +75,7 @@ export const forgetStranded = ({ attention }: Pick<RuntimeContext, "attention">,
 
 /** Returns the end that was requested for the run: a cancellation, an abandoned parked act, or a takeover of its machine by another run. */
 async function requestedFinish(
-  { bus }: Pick<RuntimeContext, "bus">,
+  { bus, site }: Pick<RuntimeContext, "bus" | "site">,
   name: RunName,
   position: number,
 ): Promise<Extract<Fact, { is: "finished" }> | undefined> {
@@ -83,7 +83,7 @@ async function requestedFinish(
     bus.since<unknown>(runCancelRequested as never, name.run, position),
     bus.since<unknown>(runSuperseded as never, name.run, position),
   ]);
-  const [end] = ends.flat().flatMap((item) => endOf(item, undefined, name) ?? []);
+  const [end] = ends.flat().flatMap((item) => endOf(item, undefined, name, site) ?? []);
   if (end) return { is: "finished", status: end.status, reason: end.reason };
   const words = await bus.since(runResumeRequested, name.run, position);
   const abandoned = words.find(({ event }) => event.data.word === "abandon")?.event;

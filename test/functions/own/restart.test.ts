@@ -162,6 +162,7 @@ test("cancelling the caller cancels a restart that waits", async () => {
   const child = await childOf(rig);
   await rig.say("run-cancel-requested", { run });
   expect([await rig.ended(run), await rig.ended(child)]).toEqual(["cancelled", "cancelled"]);
+  expect(await lastOf(rig, child)).toContain(`by run ${run}: the parent run was cancelled`);
 });
 
 test("a restart that has begun outlasts its option within", async () => {
