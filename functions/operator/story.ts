@@ -38,16 +38,18 @@ function subjectOf(name: string, key: string): string | undefined {
 export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { function: name, guard, key, status } = summary;
   const { phrases, subject = subjectOf(name, key) } = traitsOf(name);
-  const say = (index: 0 | 1 | 2, otherwise: string) => (phrases ? `${subject} ${phrases[index]}` : `${name} for ${key} ${otherwise}`);
+  // An event without a key of its own has its type as the key, which is often the function's name too.
+  const run = key === name ? name : `${name} for ${key}`;
+  const say = (index: 0 | 1 | 2, otherwise: string) => (phrases ? `${subject} ${phrases[index]}` : `${run} ${otherwise}`);
   const outcome = outcomeOfRun(summary);
   if (status === "asking" || status === "parked")
-    return `${name} for ${key} ${status === "asking" ? "is waiting for approval" : "is paused and needs attention"}`;
-  if (!outcome) return guard !== undefined || status === "queued" ? `${name} for ${key} is waiting` : say(0, "is running");
+    return `${run} ${status === "asking" ? "is waiting for approval" : "is paused and needs attention"}`;
+  if (!outcome) return guard !== undefined || status === "queued" ? `${run} is waiting` : say(0, "is running");
   if (outcome.code === "needless" && outcome.status !== "failed") return say(2, "had nothing to do");
-  if (outcome.status !== "ok") return `${name} for ${key} ${endings[outcome.status]}`;
+  if (outcome.status !== "ok") return `${run} ${endings[outcome.status]}`;
   // A recovery that has acted says how. Earlier releases also ended ok, without a result, if the machine had come back by itself.
   const mayBeIdle = !outcome.result && isRecovery(builtinTypeOf(summary.event));
-  return mayBeIdle ? `${name} for ${key} has finished` : say(1, "has finished");
+  return mayBeIdle ? `${run} has finished` : say(1, "has finished");
 }
 
 /** `headlineOf` with the run's result, or with what holds it up. Reads nothing. */

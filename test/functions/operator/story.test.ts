@@ -53,6 +53,11 @@ test("a stored recovery that names no result is not said to have recovered its m
   expect(headlineOf(summary, traitsById([nodeLost]))).toBe("node-lost for w-1 has finished");
 });
 
+test("a run whose key is its function's name says that name once", () => {
+  const summary = { function: "nightly", key: "nightly", status: "finished", reason: "ok", event: { type: "nightly" } };
+  expect(headlineOf(summary, traitsById([]))).toBe("nightly has finished");
+});
+
 test("an upgrade names its versions, and one that touched nothing says so", async () => {
   const rig = await site();
   const says = async (type: string, data: object) => (await rig.ended(await rig.say(type, data))).says;
