@@ -318,6 +318,8 @@ export interface DemoOptions {
   readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu" | "functions" | "lifecycle";
   /** A folder with functions that the lab loads. */
   readonly functions?: string;
+  /** The lab's `alertmanager.alerts`: events by alert name. */
+  readonly alerts?: Readonly<Record<string, string>>;
   readonly fault?: "rollback" | "boot" | "lemon" | "deaf";
 }
 

@@ -1,4 +1,4 @@
-import { Argument, type Command, Option } from "commander";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { Failure } from "../failure.ts";
 import { readLogLevel } from "../log-levels.ts";
 import type { DemoOptions, Shell } from "../shell.ts";
@@ -23,7 +23,19 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoOptions, "all" | "fault" | "functions" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
+type Flags = Pick<DemoOptions, "all" | "fault" | "functions" | "store"> & {
+  readonly alert?: DemoOptions["alerts"];
+  readonly once?: boolean;
+  readonly stay?: boolean;
+};
+
+/** Adds the rule of one `--alert` to the earlier ones. */
+function addAlertRule(given: string, rules: DemoOptions["alerts"]): DemoOptions["alerts"] {
+  const [, name, event] = /^(.+)=([^=]+)$/.exec(given) ?? [];
+  if (name === undefined || event === undefined)
+    throw new InvalidArgumentError("Write an alert's name and an event: NicFlapping=nic-stuck");
+  return { ...rules, [name]: event };
+}
 
 const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
@@ -49,6 +61,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .option("--once", "exit when the story has ended; --json does the same")
     .addOption(new Option("--stay", "keep running when the story has ended, with the dashboard").conflicts("once"))
     .option("--functions <folder>", "load your own functions into the lab, and reload them when they change")
+    .option("--alert <name=event>", "turn this alert into an event, like a rule in alertmanager.alerts; can be repeated", addAlertRule)
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(
       new Option(
@@ -57,7 +70,7 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoOptions["story"], { all, fault, functions, once, stay, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { alert, all, fault, functions, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
@@ -77,6 +90,7 @@ export function demoCommand(program: Command, shell: Shell): void {
           ...(story !== undefined && { story }),
           ...(store !== undefined && { store }),
           ...(functions !== undefined && { functions }),
+          ...(alert !== undefined && { alerts: alert }),
           ...(fault !== undefined && { fault }),
         });
       }),

@@ -219,6 +219,8 @@ describe("hooks", () => {
     await run("demo", "upgrade", "--fault", "rollback");
     await run("demo", "scale", "--fault", "boot");
     await run("demo", "gpu", "--stay");
+    await run("demo", "--alert", "NicFlapping=nic-stuck", "--alert", "NodeDown=node-lost");
+    expect((await run("demo", "--alert", "nic-stuck")).exit).toBe(2);
     for (const flag of ["--once", "--json"]) expect((await run("demo", "--stay", flag)).exit).toBe(2);
     expect(given).toEqual([
       { json: true, once: true, store: "nats://x" },
@@ -227,6 +229,7 @@ describe("hooks", () => {
       { json: false, once: true, story: "upgrade", fault: "rollback" },
       { json: false, once: false, story: "scale", fault: "boot" },
       { json: false, once: false, story: "gpu" },
+      { json: false, once: false, alerts: { NicFlapping: "nic-stuck", NodeDown: "node-lost" } },
     ]);
   });
 
