@@ -1,5 +1,5 @@
 import { traitsOf } from "#events";
-import { groupingMs, type Item, maxMachines } from "./grouping.ts";
+import { groupingMs, type Item, maxMachines, offersColdStart } from "./grouping.ts";
 import { isWithin, type Notification } from "./notification.ts";
 
 /** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
@@ -13,6 +13,8 @@ interface Problem {
 /** A problem that returns after so long is a new one. */
 const forgetAfterMs = 15 * 60_000;
 const maxKnown = 4000;
+/** The offer of a cold start needs an answer, so it rings like a first question. */
+const coldStartOffer: Problem = { name: "cold start", isUrgent: true, follows: [] };
 
 /** The name in `Matter.known` after a person has said to leave a machine alone. */
 export const leftAlone = (machine: string): string => `left alone ${machine}`;
@@ -22,14 +24,15 @@ export const approvedFor = (machine: string): string => `approved ${machine}`;
 /** Decides whether these items start a new alarm, and updates the problems that people know of. */
 export function alarmFor(matter: Notification, items: readonly Item[], now: number): Pick<Notification, "alarm" | "known"> {
   const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgetAfterMs, goneAt, now)));
-  const problems = items.flatMap(problemsOf).slice(0, maxKnown);
+  const offers = items.some((item) => item.severity === "urgent" && offersColdStart(item)) ? [coldStartOffer] : [];
+  const problems = [...offers, ...items.flatMap(problemsOf)].slice(0, maxKnown);
   const fresh = problems.filter(({ follows, name }) => ![name, ...follows].some((one) => before.has(one)));
   const names = [...before].slice(-maxKnown).map(([name, goneAt]) => [name, goneAt ?? now]);
   const known = Object.fromEntries([...names, ...problems.map(({ name }) => [name, null])]);
 
   const { alarm, severity, state } = matter;
   const nonces = items.flatMap(({ question }) => question?.nonce ?? []);
-  const beginsToAsk = nonces.length > 0 && nonces.every((nonce) => !before.has(nonce));
+  const beginsToAsk = fresh.includes(coldStartOffer) || (nonces.length > 0 && nonces.every((nonce) => !before.has(nonce)));
   const isUnanswered = alarm.count > 0 && state === "open" && !alarm.answered;
   const isEscalating = isUnanswered && severity === "urgent";
   const isUrgent = fresh.some((problem) => problem.isUrgent);

@@ -13,6 +13,9 @@ export interface Item extends AttentionEntry {
   readonly places: readonly string[];
 }
 
+/** Whether a cold start is among the item's commands. */
+export const offersColdStart = ({ actions = [] }: Item): boolean => actions.some(({ verb }) => verb === "cold-start");
+
 /** Problems in one place that begin within this time are taken to have one cause. */
 export const groupingMs = 10 * 60_000;
 /** If so many matters have begun within that time, further problems join the newest, so that phones do not ring without end. */

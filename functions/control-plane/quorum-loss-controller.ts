@@ -112,9 +112,11 @@ export function quorumLossController(
   const save = async (outage: ApiOutage): Promise<void> =>
     void (await apiOutageRecord.change(store, (stored) => (isSameJson(stored ?? null, outage) ? undefined : outage)));
 
-  const isBooting = async (machine: string, signal: AbortSignal): Promise<boolean> => {
-    await noteLifeWithoutApi(machine, ports, signal);
-    return (await whyBooting(machine, ports)) !== undefined;
+  const withBmcReading = async (machine: string, state: MemberState, signal: AbortSignal): Promise<MemberState> => {
+    const bmc = await noteLifeWithoutApi(machine, ports, signal);
+    const isBooting = (await whyBooting(machine, ports)) !== undefined;
+    const { offAt = clock.now(), ...rest } = state;
+    return { ...rest, hasLasted: state.hasLasted && !isBooting, ...(bmc?.power === "off" && { offAt }) };
   };
 
   const followOutage = async (signal: AbortSignal): Promise<void> => {
@@ -129,7 +131,7 @@ export function quorumLossController(
     if (Object.keys(before.members).length === 0) await save({ ...before, members });
     await Promise.all(
       Object.entries(members).map(async ([machine, state]) => {
-        if (state.is === "silent" && (await isBooting(machine, signal))) members[machine] = { ...state, hasLasted: false };
+        if (state.is === "silent") members[machine] = await withBmcReading(machine, state, signal);
       }),
     );
     // The guards read the record.

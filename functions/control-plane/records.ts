@@ -56,6 +56,8 @@ export interface MemberState {
   readonly hasLasted: boolean;
   /** Lightsout was not watching when it was last healthy. */
   readonly wasUnwatched?: boolean;
+  /** Since when its BMC has read Off during this silence, in wall clock milliseconds. */
+  readonly offAt?: number | undefined;
   /** Why it is not power-cycled, or which run handles it. */
   readonly note?: string;
   /** The run that is recovering it, and needs nothing from a person. */

@@ -13,10 +13,10 @@ import {
   readJournal,
   switchesOn,
 } from "#events";
-import { isDownInBlackout } from "../blackout/records.ts";
-import { blackoutReason } from "../blackout/rules/blackout.ts";
+import { blackoutRecord, isDownInBlackout } from "../blackout/records.ts";
+import { blackoutReason, mayBeConfirmed } from "../blackout/rules/blackout.ts";
 import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
-import { memberWitness, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
+import { memberWitness, offDoubt, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
@@ -105,6 +105,8 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (member?.is !== "silent") return wait(withoutAddress.why);
     const state = outage?.members[machine];
     if (!outage || state?.is !== "silent" || !state.hasLasted) return wait("it has not been silent for its grace period yet");
+    if (isOff && mayBeConfirmed(await blackoutRecord.get(store), state.offAt, clock.now()))
+      return wait("it is off, and Lightsout is checking whether the whole site lost power");
     const restarts = all.filter(({ until }) => until > outage.since);
     const booting = restarts.find((restart) => mayRestoreQuorum(restart, seen, outage, clock.now()));
     if (booting) return wait(`${booting.machine} was power-cycled first, and may bring quorum back`, booting.run);
@@ -120,10 +122,10 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     for (const { machine: other } of restarts.filter((restart) => !isAnswering(restart.machine, seen)))
       doubts[`after ${other}`] = `${other} was power-cycled, and still does not respond`;
     if (marks.length > 0) doubts[marks.map(({ kind }) => kind).join()] = maintenance;
-    if (isOff) doubts.off = `${machine} is off and would be powered on, but somebody may be working on it`;
+    if (isOff) doubts[offDoubt] = `${machine} is off and would be powered on, but somebody may be working on it`;
     if (member.refusesConnections) doubts.refuses = `${machine} refuses connections, so its kernel may still run`;
     if (!node || state.wasUnwatched) doubts.unwatched = `Lightsout was not watching when ${machine} went down`;
-    if (witness === undefined) doubts.unconfirmed = whyUnconfirmed(hasMember ? noWorkers : workers);
+    if (witness === undefined && !isOff) doubts.unconfirmed = whyUnconfirmed(hasMember ? noWorkers : workers);
     if (ports.policy.quorumLoss !== "power-cycle")
       doubts.setting = witness === undefined ? "" : `The outage is confirmed: ${witness}. You are asked because guards.quorumLoss is ask`;
     const about = Object.keys(doubts);

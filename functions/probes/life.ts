@@ -59,11 +59,12 @@ export async function noteLife(machine: string, found: LossEvidence, ports: Life
   await noteMark(machine, { ...bmc, ...cluster, signs }, ports);
 }
 
-/** Records what the BMC of a silent control plane reports while the Kubernetes API is down. */
-export async function noteLifeWithoutApi(machine: string, ports: LifePorts, signal?: AbortSignal): Promise<void> {
+/** Records and returns what the BMC of a silent control plane reports while the Kubernetes API is down. */
+export async function noteLifeWithoutApi(machine: string, ports: LifePorts, signal?: AbortSignal): Promise<LifeMark | undefined> {
   const bmc = await readBmc(machine, ports, signal);
   // A reading that was cancelled says nothing about the BMC.
   if (!signal?.aborted) await noteMark(machine, bmc ?? { power: "silent" }, ports);
+  return bmc;
 }
 
 /** Why a lost machine must not be cut yet, and until when; `undefined` if no recent start is recorded. Reads only the store. */

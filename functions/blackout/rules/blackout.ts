@@ -25,6 +25,8 @@ export interface Witness {
 const togetherMs = 30 * minuteMs;
 /** Some BMCs need this much longer than others to start when power returns. */
 const bmcStartMs = 10 * minuteMs;
+/** Within this time after a BMC first reads Off, all other BMCs have been polled again. */
+const confirmMs = 2 * minuteMs;
 
 /** Why the recovery of a machine in a blackout waits. */
 export const blackoutReason = "the site lost power. To start its machines in order: lightsout cold-start";
@@ -43,6 +45,10 @@ export function isInBlackout({ confirmed }: Blackout, power: PowerSeen | undefin
   if (!confirmed) return false;
   return !power || seemsDark(power) || Math.abs(now - confirmed.startedAt) < confirmed.bootMs;
 }
+
+/** Whether a blackout is suspected, and a machine was found off so recently that the next readings may confirm it. */
+export const mayBeConfirmed = (blackout: Blackout | undefined, offAt: number | undefined, now: number): boolean =>
+  blackout !== undefined && !blackout.confirmed && Math.abs(now - (offAt ?? now)) < confirmMs;
 
 /** Since when most of the witnesses have been dark, if they became so together. */
 function darkTogetherSince(witnesses: readonly Witness[]): number | undefined {

@@ -58,3 +58,15 @@ export const approvalItems = (
   guard: string,
   { about, reason }: { readonly about?: readonly string[]; readonly reason: string },
 ): string[] => (about ?? [reason]).map((thing) => `${guard}: ${thing}`);
+
+/** The name under which the guard `quorum-loss` asks about a machine whose BMC reads Off. */
+export const offDoubt = "off";
+
+/** The question of `quorum-lost`. Machines that are off need no power cycle. */
+export function quorumQuestion({ covers, machines }: QuorumPlan): string {
+  const areOff = machines.every((machine) => covers[machine]?.includes(`quorum-loss: ${offDoubt}`));
+  const names = machines.join(", ");
+  if (machines.length === 1) return `the control plane ${names} ${areOff ? "is off. Power it on" : "does not respond. Power-cycle it"}?`;
+  const what = areOff ? "are off. Power them on" : "do not respond. Power-cycle them";
+  return `the control planes ${names} ${what} one at a time, until etcd has quorum?`;
+}

@@ -18,3 +18,14 @@ test("after an answer, a series of new problems rings once, unless one is urgent
   answer();
   expect([ringsFor("w5"), ringsFor("w6"), ringsFor("w7", "urgent")]).toEqual([true, false, true]);
 });
+
+test("the offer of a cold start rings once, even just after another urgent alarm", () => {
+  const cluster = { id: "cluster", kind: "cluster", machines: ["a"], severity: "urgent" };
+  const blackout = { ...cluster, id: "blackout", kind: "blackout", actions: [{ verb: "cold-start" }] };
+  let matter = { ...newMatter("matter", 0), severity: "urgent" };
+  const counts = [cluster, blackout, { ...blackout, machines: ["a", "b"] }].map((item, index) => {
+    matter = { ...matter, ...alarmFor(matter, [item], index * 10_000) };
+    return matter.alarm.count;
+  });
+  expect(counts).toEqual([1, 2, 2]);
+});

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isInBlackout, nextBlackout } from "#functions/blackout/rules/blackout.ts";
+import { isInBlackout, mayBeConfirmed, nextBlackout } from "#functions/blackout/rules/blackout.ts";
 
 const minutes = 60_000;
 const now = Date.parse("2026-01-02T00:00:00Z");
@@ -43,4 +43,10 @@ test("a blackout explains a machine that is off for as long as that lasts, and o
   expect([soon, later].map((time) => isInBlackout(blackout, booting.power, time))).toEqual([true, false]);
   expect([soon, later].map((time) => stateOf(nextBlackout(blackout, [booting, up], time)))).toEqual(["confirmed", "none"]);
   expect([stateOf(nextBlackout(blackout, [off, up], later)), isInBlackout(blackout, off.power, later)]).toEqual(["confirmed", true]);
+});
+
+test("a machine that is found off waits only while a blackout is suspected, and for two minutes at most", () => {
+  const suspected = nextBlackout(undefined, [silent, silent], now);
+  const waits = [undefined, now - minutes, now - 2 * minutes].map((offAt) => mayBeConfirmed(suspected, offAt, now));
+  expect([waits, mayBeConfirmed(undefined, now, now)]).toEqual([[true, true, false], false]);
 });

@@ -192,7 +192,11 @@ describe("with guards.quorumLoss: power-cycle", () => {
   test.each([
     ["only Lightsout's route has failed", unroute, /only Lightsout's route.*can open a TCP connection/],
     ["no worker has KubePrism", withoutKubePrism, /no worker confirms/],
-    ["it is off", (site) => site.world.machine("cp-1").press("off"), /somebody may be working on it/],
+    [
+      "it is off",
+      (site) => site.world.machine("cp-1").press("off"),
+      /cp-1 is off. Power it on\?.*somebody may be working on it(?!.*may be healthy)/,
+    ],
   ])("asks if %s", async (_, fail, reason) => {
     const site = await startSite({ names: one, ofSite: automatic });
     fail(site);
