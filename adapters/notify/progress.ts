@@ -93,12 +93,18 @@ export function runsOf(matter: Notification, unfinished: Iterable<RunSummary>): 
 export const workingText = (runs: readonly RunSummary[]): string =>
   `In progress: ${listed(runs.map((run) => `${run.function} for ${run.key}`))}.`;
 
-/** The newest run that a matter has followed, and whether it has succeeded. */
-async function readLastRun({ runs }: Notification, operator: NotifierContext["operator"]) {
+/** The newest run that a matter has followed, whether it has succeeded, and whether it is a failed recovery whose problem has cleared since. */
+async function readLastRun({ runs, stateSince }: Notification, operator: NotifierContext["operator"]) {
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
-  return { summary, isOk: end?.is === "finished" && (end.status === "ok" || end.code === "needless") };
+  const isFailedRecovery =
+    summary !== undefined && isRecovery(builtinTypeOf(summary.event)) && end?.is === "finished" && end.status === "failed";
+  return {
+    summary,
+    isOutdated: isFailedRecovery && end.at < stateSince,
+    isOk: end?.is === "finished" && (end.status === "ok" || end.code === "needless"),
+  };
 }
 
 interface Ending extends Pick<Notification, "text" | "lines"> {
@@ -106,13 +112,13 @@ interface Ending extends Pick<Notification, "text" | "lines"> {
   readonly isUnconfirmed: boolean;
 }
 
-/** The final text of a message. It says "back in service" only of machines that are Ready after a run that has succeeded. */
+/** The final text of a message. It says "back in service" only of machines that are Ready after a successful run, or after a later fix. */
 export async function readEnding(matter: Notification, { operator, placeOf }: NotifierContext): Promise<Ending> {
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
-  const { isOk, summary } = await readLastRun(matter, operator);
+  const { isOk, isOutdated, summary } = await readLastRun(matter, operator);
   const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
-  const isBack = isOk && rows.length > 0 && rows.every(isInService);
+  const isBack = (isOk || isOutdated) && rows.length > 0 && rows.every(isInService);
   if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
   const says = summary && ((await operator.story?.(summary))?.says ?? `${summary.function} for ${summary.key}: ${summary.reason}`);
   const text = says ? `${says.replace(/\.$/, "")}.` : `No longer needs attention: ${matter.text}`;

@@ -51,7 +51,7 @@ const kinds = {
     isHarmless: true,
     // biome-ignore format: one line for each kind would fill a screen
     explains: [
-      "lost", "off", "down", "before", "control-plane", "storm", "late-lease", "unprotected", "quorum",
+      "lost", "off", "down", "before", "control-plane", "storm", "late-lease", "unprotected", "quorum", "capacity",
       "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
       "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
     ],
@@ -149,7 +149,7 @@ const kinds = {
   "slept-through": {},
 
   // The cluster
-  cluster: { explains: ["cluster-unstable"] },
+  cluster: { explains: ["cluster-unstable", "capacity"] },
   "cluster-unstable": {},
   "no-cluster": { explains: ["cluster", "off", "blackout"], isHarmless: true },
   "new-nodes": {},

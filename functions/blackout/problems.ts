@@ -42,7 +42,7 @@ export async function blackoutProblem(
   }
   const [asking] = starts;
   if (off.length === 0 && !asking) {
-    const what = "The site lost power, and its machines are starting again";
+    const what = `The site lost power, and ${listed(about.machines)} ${plural(down.length, "is", "are")} not back yet`;
     return { ...about, severity: "normal", what, commands: [lightsout("machines")] };
   }
   const seen = await upsSeen(supplies, store);

@@ -44,6 +44,8 @@ test("after a blackout there is one problem, and two buttons bring everything ba
   const site = await startSite({ names, before: stayOff, ofSite: { people }, notifies: ["kim"] });
   await cutPower(site);
   await expectOneProblem(site, "The site lost power: 6 machines are off");
+  expect((await site.cli("runs")).out).not.toContain("quorum-lost");
+  expect(site.phones.all.at(-1)).toMatchObject({ edits: 0, message: { text: "The site lost power: 6 machines are off" } });
   await site.phones.press("kim", lastMessage(site), "Cold start");
   const kinds = await finishColdStart(site, async () => {
     expect(await problemsOf(site)).toMatchObject([{ kind: "question", severity: "urgent" }]);
@@ -51,6 +53,36 @@ test("after a blackout there is one problem, and two buttons bring everything ba
   });
   expect([kinds, notReady(site)]).toEqual([["normal blackout"], []]);
   expect(site.world.machines().map(({ writes }) => writes.map(({ verb }) => verb))).toEqual(names.map(() => ["power-on"]));
+});
+
+test("after a cold start with one dead machine, the message ends well once a person has fixed that machine", async () => {
+  const site = await startSite({ names: ["cp-1", "w-1"], before: stayOff, ofSite: { people }, notifies: ["kim"] });
+  for (const box of site.world.machines()) box.press("off");
+  site.box.host.neverBoots = true;
+  await site.pass(3);
+  await site.cli("cold-start");
+  await site.pass(0.5);
+  await site.cli(`approve ${(await questionsOf(site))[0].run} --yes`);
+  await site.pass(28);
+  expect(await problemsOf(site)).toMatchObject([{ kind: "quarantine" }]);
+  site.box.host.neverBoots = false;
+  await site.cli("power cycle w-1 --hard --yes");
+  await site.pass(5);
+  expect(lastMessage(site)).toMatchObject({ over: true, text: expect.stringMatching(/w-1 (is|are) back in service/) });
+});
+
+test("pods that cannot be read during a blackout are no problem of their own", async () => {
+  const ofSite = { people, pools: { gpu: { scale: { min: 1 } } } };
+  const site = await startSite({ names: ["cp-1", "w-1"], worker: { pool: "gpu" }, before: stayOff, ofSite, notifies: ["kim"] });
+  for (const box of site.world.machines()) box.feed(false);
+  await site.pass(8);
+  expect((await problemsOf(site)).map(({ kind }) => kind)).not.toContain("capacity");
+  for (const box of site.world.machines()) box.feed(true);
+  await site.pass(3);
+  await expectOneProblem(site, "The site lost power: 2 machines are off");
+  await site.cli("cold-start");
+  expect(await finishColdStart(site)).toEqual(["normal blackout"]);
+  expect(site.phones.of("kim").filter(({ text }) => text.includes("pods"))).toEqual([]);
 });
 
 test("workers that stay off after the control planes have started by themselves get no approval requests of their own", async () => {
@@ -74,7 +106,8 @@ test("a blackout that spares the control planes is no mass failure, also while i
   await site.pass(0.5);
   for (const name of workers) site.world.machine(name).press("on");
   await site.pass(1.5);
-  expect(await problemsOf(site)).toMatchObject([{ kind: "blackout", severity: "normal" }]);
+  const what = "The site lost power, and w-1, w-2, w-3, w-4 are not back yet";
+  expect(await problemsOf(site)).toMatchObject([{ kind: "blackout", severity: "normal", what }]);
   await site.pass(3);
   expect([await problemsOf(site), await questionsOf(site), notReady(site)]).toEqual([[], [], []]);
 });
