@@ -31,7 +31,7 @@ interface PublicTalosMachines extends Omit<TalosMachines, "of"> {
 }
 
 interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences">, "endCorrectableQuarantine" | "endQuarantineOf"
-    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart"> {
+    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn"> {
   readonly fences?: Optional<Fences, "noteFenced" | "distrusts">;
 }
 

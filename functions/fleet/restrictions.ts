@@ -53,6 +53,8 @@ export interface MachineRestrictions {
   isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
   isMeantToBeGone(machine: string): Promise<boolean>;
+  /** The run that claims the machine and is paused until a person checks its outcome. */
+  parkedRunOn(machine: string): Promise<{ readonly run: string; readonly function: string } | undefined>;
   /** The finished run that switched the machine off, if the machine has been off ever since. */
   switchedOffBy(machine: string): Promise<{ readonly run: string; readonly function: string } | undefined>;
   /** Whether the machine is kept off because it may have the data of an etcd that a restore replaces. */
@@ -156,6 +158,10 @@ export function createRestrictions(options: {
       if ((await ledger.of(machine)).want === "off") return true;
       const holder = await claims.holder(machine);
       return holder !== undefined && lastDisruption((await readJournal(store, holder.subject)).entries) !== undefined;
+    },
+    async parkedRunOn(machine) {
+      const holder = await claims.holder(machine);
+      return holder && (await createRuns(store).unfinished(holder.run))?.status === "parked" ? holder : undefined;
     },
     async switchedOffBy(machine) {
       const [entry, off] = await Promise.all([ledger.of(machine), offSince(store, machine)]);

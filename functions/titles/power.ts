@@ -37,6 +37,7 @@ export const powerTitles: TitleTable = {
   withResult: {
     "who is to come back": "List the machines to start",
     "who was not started": "List the machines that are still down",
+    "check for paused runs": "Check for paused runs",
   },
   bookkeeping: {
     "see that its BMC answers": "Read the power state",

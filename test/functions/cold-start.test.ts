@@ -56,6 +56,14 @@ test("the request counts a single machine in the singular", async () => {
   expect(ask).toBe("Power on 1 machine?");
 });
 
+test("with nothing to power on, nobody is asked", async () => {
+  const rig = await blackout(() => ({ off: false }));
+  const run = await begin(rig);
+  expect(await rig.ended(run)).toBe("ok");
+  expect(await lastOf(rig, run)).toContain("no machine needed to be powered on");
+  expect((await rig.journal(run)).filter(({ is }) => is === "asked")).toEqual([]);
+});
+
 test("the complete order is shown before anything is done, with the machines that are left alone", async () => {
   const rig = await blackout((machine) => (machine.name === "gpu-01" ? { off: false } : {}));
   await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "new fans" });

@@ -4,6 +4,8 @@ import {
   type CloudEvent,
   componentUpgradeRequested,
   controlPlaneLost,
+  createLedger,
+  createMemoryStore,
   drillRequested,
   type EventStore,
   type FunctionSpec,
@@ -14,6 +16,8 @@ import {
 import coldStart from "#functions/cold-start.ts";
 import drillEach from "#functions/drill-each.ts";
 import type { ChildRuns } from "#functions/fleet/child-runs.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import { createShed } from "#functions/fleet/shed.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import quorumLost from "#functions/quorum-lost.ts";
 import recoverEach from "#functions/recover-each.ts";
@@ -113,6 +117,47 @@ test("cold-start, worker killed at every point: it fails if it has started none 
   const scenario = { world, ports: ({ ports }) => ports, guards: guardsOf, data: {}, meanwhile: agreeing };
   for (const { reason, status } of await crashEverywhere(coldStart, scenario, () => undefined, { at: notTheSameLookAgain() }))
     expect([status, reason]).toEqual(["failed", expect.stringContaining("still down: gpu-01 (held by alice)")]);
+});
+
+test("cold-start, worker killed at every point: a battery shutdown ends after the approval, and before its machine is started", async () => {
+  const machine = "gpu-01";
+  const world = (clock: Clock, store: EventStore) => {
+    const [fake, records, now] = [
+      createFakeWorld(clock, { machines: [{ name: machine, off: true }] }),
+      createMemoryStore({ clock }),
+      () => clock.now(),
+    ];
+    const [shed, restrictions] = [createShed(records, now), createRestrictions({ store: records, inventory: fake.ports.inventory, now })];
+    void shed.begin({ machine, reason: "on battery" });
+    const eventsAtEnds = [];
+    const end = async () => {
+      eventsAtEnds.push((await store.log.read("events", ">")).map(({ data }) => data.type));
+      await shed.end(machine);
+    };
+    return {
+      world: fake,
+      store,
+      handed: [],
+      eventsAtEnds,
+      ledger: createLedger(records),
+      own: { restrictions, shed: { ...shed, end } },
+    };
+  };
+  const ports = (scene, clock: Clock) => ({
+    ...scene.world.ports,
+    ...scene.own,
+    childRuns: childRunsOf(scene, clock, (data) => blackout.work(data, scene.world, clock)),
+  });
+  const scenario = { world, ports, guards: (runtime, scene) => guardsOf(runtime, scene.world), data: {}, meanwhile: agreeing };
+  const histories = await crashEverywhere(coldStart, scenario, () => undefined, { at: notTheSameLookAgain() });
+  // A crash before the step is journaled repeats the step.
+  expect(Math.max(...histories.map(({ world: scene }) => scene.eventsAtEnds.length))).toBe(2);
+  for (const { hit, status, world: scene } of histories) {
+    expect([status, scene.handed.length], hit?.label).toEqual(["ok", 1]);
+    expect(scene.eventsAtEnds[0], hit?.label).toContain("approval-decided");
+    expect(scene.eventsAtEnds.flat(), hit?.label).not.toContain(powerOnRequested.type);
+    expect(await scene.ledger.of(machine), hit?.label).not.toHaveProperty("shed");
+  }
 });
 
 const kubernetes: Story = {

@@ -39,7 +39,7 @@ test("after a restore, a cold start does not bring the members of the old cluste
   await rig.answer(run, true);
   expect((await endOf(rig, run)).status).toBe("ok");
   const start = await rig.say("cold-start-requested", { reason: "the rest" });
-  await rig.answer(start, true);
+  expect(await rig.ended(start)).toBe("failed");
   await rig.clock.sleep(600_000);
   // Two of three members of the old cluster are a majority: a second cluster.
   expect(["cp-02", "cp-03"].filter((name) => rig.world.machine(name).power() === "on")).toEqual([]);

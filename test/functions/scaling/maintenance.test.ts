@@ -129,12 +129,33 @@ test("the approval of a cold start covers lost mains, also where a wake asks alr
   const run = await site.say("cold-start-requested", {});
   expect(await agree(site, run)).toMatchObject({ asleep: ["gpu-1", "gpu-2"] });
   const { ask } = (await site.journal(run)).find((entry) => entry.is === "asked");
-  expect(ask).toContain("Then 2 sleeping machines are woken and checked, even after a power loss.");
+  expect(ask).toBe("Wake and check 2 sleeping machines, even after a power loss?");
   await site.clock.sleep(3 * minutes);
   expect([site.on(), await site.attention()]).toEqual([[machine], [expect.stringContaining("Chassis intrusion")]]);
   site.world.workloads.set("train", { replicas: 0 });
   await site.answer(await site.running("wake", "gpu-2"), true);
   await expectGivenBack(site, run);
+});
+
+test("a cold start names a sleeper whose run is parked, and does not wait for that run", async () => {
+  const site = await startSite({ machines: alike(1) });
+  const box = site.world.machine(machine);
+  await site.until("it shuts down", async () => {
+    const run = await site.running("sleep", machine).catch(() => undefined);
+    return run && (await site.lines(run)).some((line) => /^intent.*os-shutdown/.test(line));
+  });
+  box.feed(false);
+  await site.clock.sleep(15 * minutes);
+  box.host.whenMainsReturn = "off";
+  box.feed(true);
+  await site.clock.sleep(2 * minutes);
+  const sleep = await site.running("sleep", machine);
+  const run = await site.say("cold-start-requested", {});
+  await site.answer(run, true);
+  const { ask } = (await site.journal(run)).find((entry) => entry.is === "asked");
+  expect(ask).toContain("gpu-1 may stay off until you resume a paused run");
+  await site.clock.sleep(minutes);
+  expect(await lastOf(site, run)).toContain(`gpu-1 (parked: its sleep run is paused until you check the outcome: lightsout show ${sleep})`);
 });
 
 test("the Node of a sleeper that a restore of etcd brings back is deleted again, but not during a freeze", async () => {

@@ -1,0 +1,93 @@
+import { counted, DeviceError, explain, filterAsync, listed, plural, UnsupportedError } from "#events";
+import type { Ports } from "../define.ts";
+import { stagesOf } from "../rules/stages.ts";
+import { sleepNow } from "./sleeper.ts";
+
+/** What to do after a blackout, as shown to a person. */
+export type ColdPlan = {
+  /** Machines that are off, or whose BMC does not answer yet. */
+  readonly stages: readonly { readonly name: string; readonly machines: readonly string[]; readonly etcd: boolean }[];
+  /** Sleepers that are off. They come last, so that the others get the watts first. Absent if there are none. */
+  readonly asleep?: readonly string[];
+  /** The machines of the stages that were shut down to save battery. Absent if there are none. */
+  readonly shutDown?: readonly string[];
+  readonly on: readonly string[];
+  /** The machines that are left alone, and why. */
+  readonly left: { readonly [machine: string]: string };
+  /** Those of them that are off, and wait for their UPS. Absent if there are none. */
+  readonly onBattery?: readonly string[];
+  /** Those of them that only a person can power on. Absent if there are none. */
+  readonly manual?: readonly string[];
+  /** The machines to start that a parked run claims. Absent if there are none. */
+  readonly paused?: readonly string[];
+};
+
+/** Finds the machines that are off and may be switched on, in the order in which they come back. */
+export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<ColdPlan> {
+  const machines = ports.inventory.machines();
+  const found = new Map(await Promise.all(machines.map(async ({ name }) => [name, await stateOf(name, ports, signal)] as const)));
+  const isOff = (name: string) => found.get(name)?.is === "off";
+  const asleep = new Set(await filterAsync([...found.keys()].filter(isOff), async (name) => (await sleepNow(name, ports)) !== null));
+  const off = (name: string) => isOff(name) && !asleep.has(name);
+  const stages = stagesOf(machines, ports.policy.coldStart.pools).map((stage) => ({ ...stage, machines: stage.machines.filter(off) }));
+  const onBattery = [...found].flatMap(([name, { is }]) => (is === "on-battery" ? [name] : []));
+  const shutDown = await filterAsync([...found.keys()].filter(off), (name) => ports.restrictions.isMeantToBeOff(name));
+  const manual = [...found].flatMap(([name, { isManual }]) => (isManual ? [name] : []));
+  const isPaused = async (name: string): Promise<boolean> => (await ports.restrictions.parkedRunOn(name)) !== undefined;
+  const paused = await filterAsync([...found.keys()].filter(isOff), isPaused);
+  return {
+    stages,
+    ...(manual.length > 0 && { manual }),
+    ...(paused.length > 0 && { paused }),
+    ...(shutDown.length > 0 && { shutDown }),
+    ...(onBattery.length > 0 && { onBattery }),
+    ...(asleep.size > 0 && { asleep: [...asleep] }),
+    on: [...found].flatMap(([name, { is }]) => (is === "on" ? [name] : [])),
+    left: Object.fromEntries([...found].flatMap(([name, { is, why }]) => (is === "left" || is === "on-battery" ? [[name, why]] : []))),
+  };
+}
+
+type PowerAtStart = { readonly is: "off" | "on" | "left" | "on-battery"; readonly why: string; readonly isManual?: true };
+
+/** Why a cold start must leave the machine alone. */
+export const whyLeftAlone = (machine: string, { restrictions }: Ports) => restrictions.whyLeftAlone(machine, { isColdStart: true });
+
+/** Whether a cold start may power the machine on now. */
+export async function stateOf(machine: string, ports: Ports, signal: AbortSignal): Promise<PowerAtStart> {
+  const against = await whyLeftAlone(machine, ports);
+  if (against !== undefined) return { is: "left", why: against };
+  const power = await powerOf(machine, ports, signal);
+  const battery = power.is === "off" ? await ports.shed.whyNoColdStart(machine, ports.supplies) : undefined;
+  return battery === undefined ? power : { is: "on-battery", why: battery };
+}
+
+/** The power of the machine, whatever restricts it. */
+export async function powerOf(machine: string, ports: Ports, signal: AbortSignal): Promise<PowerAtStart> {
+  try {
+    const { raw, state } = await ports.power.of(machine).state(signal);
+    return { is: state === "on" ? "on" : "off", why: `power ${raw}` };
+  } catch (error) {
+    if (error instanceof UnsupportedError) return { is: "left", why: `${explain(error)}: power it on manually`, isManual: true };
+    // After a blackout the BMCs have to start too.
+    if (error instanceof DeviceError) return { is: "off", why: explain(error) };
+    throw error;
+  }
+}
+
+/** The approval request for a plan; `undefined` if no machine is to be powered on, by Lightsout or by hand. */
+export function questionOf({ asleep = [], manual = [], paused = [], stages }: ColdPlan, { policy }: Ports): string | undefined {
+  const { length } = stages.flatMap(({ machines }) => machines);
+  if (length + asleep.length === 0) {
+    if (manual.length === 0) return undefined;
+    return `Lightsout cannot power on ${listed(manual)}. Power on manually what is off. Then check that the site is running?`;
+  }
+  const sleepers = counted(asleep.length, "sleeping machine");
+  const order = length > 1 ? `, ${policy.coldStart.stagger} apart, in this order` : "";
+  const sentences = [
+    length === 0 ? `Wake and check ${sleepers}, even after a power loss?` : `Power on ${counted(length, "machine")}${order}?`,
+  ];
+  if (length > 0 && asleep.length > 0)
+    sentences.push(`Then ${sleepers} ${plural(asleep.length, "is", "are")} woken and checked, even after a power loss.`);
+  if (paused.length > 0) sentences.push(`${listed(paused)} may stay off until you resume a paused run: see lightsout attention.`);
+  return sentences.join(" ");
+}
