@@ -63,7 +63,9 @@ test("after a cold start with one dead machine, the message ends well once a per
   await site.cli("cold-start");
   await site.pass(0.5);
   await site.cli(`approve ${(await questionsOf(site))[0].run} --yes`);
-  await site.pass(28);
+  await site.pass(18);
+  await site.cli(`approve ${(await questionsOf(site))[0].run} --yes`);
+  await site.pass(14);
   expect(await problemsOf(site)).toMatchObject([{ kind: "quarantine" }]);
   site.box.host.neverBoots = false;
   await site.cli("power cycle w-1 --hard --yes");
