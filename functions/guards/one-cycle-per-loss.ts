@@ -78,7 +78,8 @@ export function againGuard(options: {
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
       // While such a change has the machine, no incident is opened for its silence.
       const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);
-      const earlier = [...repairs, ...(await failedStarts(machine))];
+      const starts = await failedStarts(machine);
+      const earlier = [...repairs, ...starts];
       for (const other of [...others, ...earlier, ...changes]) {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
@@ -100,6 +101,8 @@ export function againGuard(options: {
           if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;
         }
         const when = new Date(at).toISOString();
+        if (starts.includes(other) && !lastAct(entries, switchesOff))
+          return ask(`Run ${other.run} powered it on at ${when}, and it has not come back. Power-cycle it?`);
         return switchesOff(lastSwitch(entries)?.verb ?? "power-on")
           ? ask(`Run ${other.run} powered it off for this incident at ${when}, and ended before powering it back on. Power it on?`)
           : ask(`Run ${other.run} already power-cycled it for this incident at ${when}. Power-cycle it again?`);

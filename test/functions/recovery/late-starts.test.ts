@@ -71,6 +71,9 @@ test("a machine that has not come back from a power-on is not power-cycled witho
   box.press("off");
   const run = await say("power-on-requested");
   expect([await rig.ended(run), (await rig.summary(run)).reason]).toEqual(["failed", expect.stringContaining("not be power-cycled again")]);
+  await rig.until("the recovery asks", async () =>
+    (await rig.runsOf(box.name)).some(({ reason }) => reason.includes("and it has not come back. Power-cycle it?")),
+  );
   await rig.until("it is Ready", () => box.isReady());
   await rig.clock.sleep(4 * minutes);
   expect([box.writes.map(({ verb }) => verb), serves(box), await problems()]).toEqual([["power-on"], true, []]);
