@@ -35,6 +35,8 @@ const knownMs = 3_600_000;
 const askMs = 10_000;
 
 const cuts = (verb: ActVerb) => switchesOff(verb) || verb === "os-reset";
+/** A BMC that has reported a false Off proves nothing about the machine's draw. */
+const mayDraw = (seen: PowerSeen | undefined): boolean => seen?.state !== "off" || seen.disproved !== undefined;
 const answer = (veto: string | undefined): Answer =>
   veto === undefined ? allow("within the power cap") : wait(`${veto}. Power off another machine, or raise the limit`);
 
@@ -70,7 +72,7 @@ export function wattsGuard(
     return (shares: readonly Share[]) => {
       const reserved = new Set(shares.map((share) => share.machine));
       const machines = inventory.machines().map(({ name, pool, rack, watts }) => {
-        const isOn = name !== except && (reserved.has(name) || powerRecord.in(seen, name)?.state !== "off");
+        const isOn = name !== except && (reserved.has(name) || mayDraw(powerRecord.in(seen, name)));
         return { name, pool, rack, isOn, most: peakWatts(watts, drawn.get(wattsKey(name))?.value.most) };
       });
       return createWattsTally(limits, machines);

@@ -59,6 +59,16 @@ test("a list counts the fleet once, and judges each machine beside the others", 
   expect({ says, counts }).toEqual({ says: ["allow", "wait", "wait"], counts: 1 });
 });
 
+test("a machine whose BMC has reported a false Off counts as on", async () => {
+  const { clock, ports, runtime } = await start(1000);
+  const verdict = async () => (await wattsGuard({ limit: 1000 }, runtime, ports).preview(intentOf("c"))).says;
+  expect(await verdict()).toBe("allow");
+  const { revision, value } = await runtime.store.kv.get("seen", powerKey("b"));
+  await runtime.store.kv.put("seen", powerKey("b"), { ...value, disproved: {} }, revision);
+  await clock.sleep(1000);
+  expect(await verdict()).toBe("wait");
+});
+
 test("stores real changes of the draw, and ignores impossible readings", async () => {
   const { clock, runtime, world } = await start(1000);
   const stored = (name: string) => runtime.store.kv.get("capacity", wattsKey(name));
