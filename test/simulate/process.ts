@@ -173,6 +173,8 @@ export interface Process {
   /** What `lightsout status` shows. `undefined` if the process gives no answer. */
   status(): Promise<SiteStatus | undefined>;
   readonly triggers: Triggers;
+  /** The time of its wall clock. */
+  now(): number;
   /** Sets the offset of its wall clock. */
   setClock(offsetMs: number): void;
   kill(): void;
@@ -346,6 +348,7 @@ export async function startProcess(options: {
     // Its calls must not use up those after which the process is to die.
     status: async () => (Number.isFinite(callsLeft) ? undefined : await withinOr(outside, 15_000, serving.status(), undefined)),
     type: (command) => Promise.race([serving.type(command), outside.sleep(20_000).then(() => undefined)]),
+    now: () => clock.now(),
     setClock: (offsetMs) => clock.set(offsetMs),
     kill: () => die(life),
     killAfter(calls) {

@@ -99,10 +99,13 @@ async function stopFaults({ resets }: SettledPhase, { pass, play, scene, story }
 
 /** Waits until the site has been calm for an hour, and no budget is about to return. */
 async function waitForCalm({ pass, scene }: Stage): Promise<boolean> {
-  const { clock, world } = scene;
+  const { clock, processes, world } = scene;
   const begunAt = clock.mono();
+  // A wrong clock stays wrong, and the instance that is furthest behind is the last to end a mass failure.
+  const times = [clock.now(), ...processes.filter(({ state }) => state === "up").map((process) => process.now())];
+  const skewMs = Math.round((Math.max(...times) - Math.min(...times)) / minuteMs) * minuteMs;
   const isCalm = (now: number) =>
-    now - Math.max(begunAt, disturbedAt(scene)) >= calmMs &&
+    now - Math.max(begunAt, disturbedAt(scene)) >= calmMs + skewMs &&
     !world.machines().some(({ name }) => mayBudgetReturn(name, now - 10 * minuteMs, now + 25 * minuteMs, scene));
   while (!isCalm(clock.mono()) && clock.mono() - begunAt < maxWaitMs) if (!(await pass(minuteMs))) return false;
   return true;
