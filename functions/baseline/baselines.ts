@@ -13,7 +13,7 @@ import { baselineRows, notReady } from "./rules/rows.ts";
 export function createBaselines({ clock, ports, store }: { clock: Clock; ports: BaselinePorts; store: EventStore }): Baselines {
   const records = createBaselineRecords(store);
 
-  /** Has no reading unless the Node is Ready. */
+  /** Compares the machine with its baseline and stores nothing. The result has no `reading` unless the Node is Ready. */
   const compareNow = async (machine: string, signal: AbortSignal): Promise<{ baseline: Baseline; reading?: Reading }> => {
     const stored = await records.of(ports.inventory.machine(machine).name);
     const node = await ports.cluster.node(machine, signal);
@@ -42,7 +42,7 @@ export function createBaselines({ clock, ports, store }: { clock: Clock; ports: 
     async accept(machine, ignored, signal): Promise<void> {
       const { baseline, reading } = await compareNow(machine, signal);
       requireKnownNames(ignored ?? [], baseline);
-      // The list of ignored items needs no reading, so that a whole pool can get it, with its sleeping machines.
+      // Changing the list of ignored items needs no reading, so it can be set for a whole pool, including its sleeping machines.
       if (!reading && !ignored)
         throw new RefusedError(`The baseline of ${machine} is unchanged, because ${notReady}`, { hint: `lightsout why ${machine}` });
       await records.change(machine, (stored) => {
@@ -55,7 +55,7 @@ export function createBaselines({ clock, ports, store }: { clock: Clock; ports: 
   };
 }
 
-/** A typo would ignore nothing. */
+/** Rejects unknown names, because a misspelled name would be accepted but ignore nothing. */
 function requireKnownNames(names: readonly string[], { ignored = [], items, machine }: Baseline): void {
   const known = new Set([...baselineKinds, ...ignored, ...items.map(({ name }) => name)]);
   const unknown = names.filter((name) => !known.has(name));

@@ -11,11 +11,11 @@ export type Differences = {
 export interface Baselines {
   /** Updates the baseline before an upgrade or a configuration change. */
   noteBeforeChange(machine: string, signal: AbortSignal): Promise<void>;
-  /** What the machine has lost since then. Storage is left out while the Node is cordoned. Stores nothing. */
+  /** What the machine has lost since `noteBeforeChange`. Storage is left out while the Node is cordoned. Stores nothing. */
   sinceChange(machine: string, signal: AbortSignal): Promise<Differences>;
   /** Every item with its state. Stores nothing. */
   view(machine: string, signal: AbortSignal): Promise<BaselineView>;
-  /** Makes what the machine provides now its baseline. `ignore` replaces the list of what is not compared. */
+  /** Makes the machine's current devices and capacity its baseline. `ignore` replaces the list of ignored kinds and items. */
   accept(machine: string, ignore: readonly string[] | undefined, signal: AbortSignal): Promise<void>;
   /** Whether the machine is quarantined until it passes `lightsout check`. */
   awaitsCheck(machine: string): Promise<boolean>;

@@ -18,7 +18,7 @@ export type ReadStorage = (kind: StorageKind, node: string, signal: AbortSignal)
 /** The items of one kind, or why they are unknown, or `undefined` if they cannot be judged in the Node's present state. */
 type Answer = readonly Omit<Item, "kind">[] | string | undefined;
 
-/** Below the timeout of a step, so that a silent Talos costs only its own kinds. */
+/** Shorter than the timeout of a step, so that if Talos does not respond, only the kinds that are read from Talos become unknown. */
 const timeoutMs = 20_000;
 const maxText = 320;
 
@@ -27,7 +27,7 @@ function whyUnread(error: unknown): string {
   return cut(explain(error), maxText);
 }
 
-/** Reads what a Ready machine provides. A device that fails makes its kinds unknown. */
+/** Reads what a Ready machine provides. If a source such as Talos fails, the kinds that come from that source are listed as unread. */
 export async function readProvided(
   baseline: Baseline,
   node: NodeView,
@@ -86,7 +86,10 @@ async function readDevices(talos: Talos | string, outer: AbortSignal): Promise<R
   return { disks, links, rdma };
 }
 
-/** The machine's Talos, or why there is none. DHCP may have given its address to another machine, whose devices must not be learned. */
+/**
+ * Returns the machine's Talos client, or the reason why there is none. DHCP may have given the machine's address to another machine, whose
+ * devices must not enter this baseline.
+ */
 async function findTalos(machine: Machine, node: NodeView, { talos }: BaselinePorts, signal: AbortSignal): Promise<Talos | string> {
   if (talos.absent) return "no talosconfig is configured";
   if (runsOtherOs(node)) return "it does not run Talos";

@@ -14,11 +14,11 @@ interface BaselineRecords {
 
 /** The baselines in the store. */
 export function createBaselineRecords(store: Pick<EventStore, "kv">): BaselineRecords {
-  const first = async (machine: string): Promise<Baseline> => firstBaseline(machine, (await healthRecord.get(store, machine))?.gpus);
+  const initialOf = async (machine: string): Promise<Baseline> => firstBaseline(machine, (await healthRecord.get(store, machine))?.gpus);
   return {
-    of: async (machine) => (await baselineRecord.get(store, machine)) ?? (await first(machine)),
+    of: async (machine) => (await baselineRecord.get(store, machine)) ?? (await initialOf(machine)),
     async change(machine, change): Promise<void> {
-      const initial = await first(machine);
+      const initial = await initialOf(machine);
       await baselineRecord.change(store, machine, (stored) => {
         const next = change(stored ?? initial);
         return isSameJson(stored, next) ? undefined : next;

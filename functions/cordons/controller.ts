@@ -33,7 +33,7 @@ const atOnce = 16;
 export function cordonsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
   const { clock, picture, site, store } = runtime;
 
-  /** By machine; `undefined` while the cluster does not answer. */
+  /** The Nodes that someone else has cordoned, by machine; `undefined` while the cluster does not answer. */
   const cordonedNodes = (): Map<string, NodeView> | undefined => {
     const seen = ports.cluster.seen();
     if (!seen?.reachable) return undefined;
@@ -75,7 +75,7 @@ export function cordonsController(runtime: RuntimeContext, ports: Ports, observe
         const factsOf = await readFacts({ runtime, ports }, { nodes });
         const forgotten = lasting.filter(({ machine }) => {
           const facts = factsOf(ports.inventory.machine(machine));
-          // A sick machine has its own problem, and may be cordoned because of it.
+          // An unhealthy machine is already reported as another problem, and may have been cordoned for that reason.
           return shouldServe(facts) && !facts.hold && !facts.entry.quarantine && facts.health?.trouble?.downSince === undefined;
         });
         return groupByPlace("foreign-cordon", "rack", forgotten, (name) => ports.inventory.machine(name)).map(

@@ -13,14 +13,17 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 
-/** Lists what can reject a change of a Node. */
+/** The command that lists the admission webhooks and policies, which can reject a change to a Node. */
 export const listAdmission: Command = program(
   "kubectl",
   "get",
   "validatingwebhookconfigurations,mutatingwebhookconfigurations,validatingadmissionpolicies",
 );
 
-/** Reports runs whose cordon or label was rejected, until a retry or for a day. Only a retry shows a fix, so after an hour it is news. */
+/**
+ * Reports runs whose cordon or label was rejected, until they are retried or for a day. Only a retry can show that the cause is fixed, so
+ * after an hour the severity drops to `news`.
+ */
 export function rejectedChanges(runtime: Pick<RuntimeContext, "clock" | "store">): ProblemSource {
   const readRejected = followEndings(runtime, 24 * hourMs, ({ outcome }) => outcome?.code === "rejected");
   return async () => {

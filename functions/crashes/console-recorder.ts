@@ -30,7 +30,7 @@ interface Recording {
   retryAt: number;
 }
 
-/** Keeps the serial consoles of these machines open, and their last lines in `output`. It never takes a console from anyone. */
+/** Keeps the serial consoles of these machines open, and their last lines in `output`. It never disconnects another client. */
 export function consolesController(
   runtime: Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">,
   {
@@ -48,7 +48,7 @@ export function consolesController(
     const openConsole = consoleOf?.(machine);
     if (!openConsole) throw new UnsupportedError(machine, "the serial console", "the machine has no BMC with a serial console");
     const ended = (): void => {
-      // Whoever has disconnected the recorder needs time to connect.
+      // If another client has disconnected the recorder, give that client time to connect before retrying.
       if (recording.serial) recording.retryAt = clock.mono() + retryMs;
       recording.serial = undefined;
     };
@@ -70,7 +70,7 @@ export function consolesController(
     await failures.change(unrecordedKey(recording.machine), (old) => (failure && old?.isBusy === failure.isBusy ? undefined : failure));
   }
 
-  /** A round waits for no BMC, so that it can close a console at any time. */
+  /** Opens the console in the background. A round never waits for a BMC, so that the controller can close a console at any time. */
   function startOpening(recording: Recording, { track, wake }: ControllerContext): void {
     const opening = new AbortController();
     recording.opening = opening;
@@ -94,7 +94,7 @@ export function consolesController(
       picture.records<LedgerEntry>("ledger"),
       picture.records<ConsoleWanted>("outages"),
     ]).catch(async (error: unknown) => {
-      // Without the store, a cut by another instance would go unnoticed.
+      // Without the store, a forced power-off by another instance would go unnoticed, so close the consoles that would block it.
       await Promise.all(recordings.filter(({ serial }) => serial?.blocksCut).map(close));
       throw error;
     });
@@ -104,7 +104,7 @@ export function consolesController(
       const { machine, opening, retryAt, serial } = recording;
       const key = encodeToken(machine);
       const isWanted = (wanted.get(wantedKey(machine))?.value.until ?? 0) > clock.now();
-      // A run claims its machine before any cut.
+      // Some BMCs refuse to force a machine off while its console is open. A run always claims the machine before it forces it off.
       const isInTheWay = claims.has(key) && (!serial || serial.blocksCut);
       const mayRecord = share.isMine(machine) && ledger.get(key)?.value.want !== "off" && !isWanted && !isInTheWay;
       if (serial || opening) {

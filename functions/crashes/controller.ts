@@ -7,15 +7,15 @@ import { crashesOf, type Finding, removeExpiredCrashes, saveFindings } from "./r
 import { findTellingLine } from "./rules/telling-line.ts";
 import { attempt, type CrashDevices, readBmcLog, readKernelLog } from "./sources.ts";
 
-/** How long before an outage a line can still explain it. */
+/** How long before an outage a log line may have been written and still explain the outage. */
 const lookBackMs = 15 * minuteMs;
 /** How long after the end of an outage a source that failed is retried. */
 const retryForMs = 5 * minuteMs;
-/** An outage of this age is not being fenced right now. */
+/** If an outage is older than this, its machine is assumed not to be in the middle of being fenced. */
 const stalledMs = 30 * minuteMs;
 const atOnce = 8;
 
-/** No device is asked while an outage is `new`, so that nothing delays its fence. */
+/** Neither the BMC nor Talos is queried while an outage is `new`, so that nothing delays fencing the machine. */
 type Stage = "new" | "stalled" | "ended";
 
 function stageOf({ end, start, waitingSince }: OutageRecord, now: number): Stage {
@@ -26,7 +26,7 @@ function stageOf({ end, start, waitingSince }: OutageRecord, now: number): Stage
 /** The output that other controllers of this instance record. */
 export type RecordedOutput = Readonly<Record<"console" | "kernel-stream", RecentOutput>>;
 
-/** Collects the evidence of unplanned outages, whoever ends them. */
+/** Collects the evidence of unplanned outages, regardless of who or what ends them. */
 export function crashesController(
   runtime: Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">,
   ports: CrashDevices & Pick<Ports, "inventory">,
@@ -47,7 +47,7 @@ export function crashesController(
   async function collect(outage: OutageRecord, stage: Stage, signal: AbortSignal): Promise<boolean> {
     const { end, machine, number, start } = outage;
     const known = await crashesOf(store, machine);
-    // After a later crash, the sources tell of that one.
+    // If the machine has crashed again since, the logs describe the later crash and not this outage.
     if (known.some((crash) => crash.start > start || (crash.number === number && crash.isComplete))) return true;
     const previous = await outageRecords(store).get(outageKey({ machine, number: number - 1 }));
     const since = Math.max(start - lookBackMs, previous?.value.end ?? 0);

@@ -4,14 +4,14 @@ import { encodeToken, type LedgerEntry, lightsout, listed, type Problem, type Ru
 export interface Unrecorded {
   readonly since: number;
   readonly why: string;
-  /** Someone else has it open. */
+  /** Another client has the console open. */
   readonly isBusy: boolean;
 }
 
 export const unrecordedKey = (machine: string): string => `console-unrecorded.${encodeToken(machine)}`;
 
 const failingMs = 15 * 60_000;
-/** A person may work on a console for hours. */
+/** An operator may work on a console for hours, so a busy console is reported much later than a failing one. */
 const busyMs = 12 * 3_600_000;
 
 /** One problem for all consoles that should be recorded and are not. */

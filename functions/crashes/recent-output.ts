@@ -2,10 +2,10 @@ import type { Clock } from "#events";
 import { bytesOfLine, plainLine } from "./rules/lines.ts";
 import { isFatal } from "./rules/telling-line.ts";
 
-/** What is kept of a machine that runs, and of one that has printed a fatal line. */
+/** How much output is kept for a running machine (`tailBytes`), and for a machine that has printed a fatal line (`crashBytes`). */
 const tailBytes = 8 * 1024;
 const crashBytes = 20 * 1024;
-/** How long a fatal line is protected from later output. Its outage is noticed well within this time. */
+/** How long a fatal line is protected from being pushed out by later output. The outage is noticed well within this time. */
 const protectedMs = 15 * 60_000;
 
 interface Output {
@@ -30,7 +30,7 @@ export function createRecentOutput(clock: Clock): RecentOutput {
       const at = clock.now();
       const output = outputs.get(machine) ?? { lines: [], bytes: 0 };
       outputs.set(machine, output);
-      // The next boot prints enough to push a panic out.
+      // The next boot prints enough output to push a kernel panic out of the buffer.
       const isProtected = output.fatalAt !== undefined && at - output.fatalAt < protectedMs;
       if (isProtected && output.bytes + bytesOfLine(text) > crashBytes) return;
       output.lines.push({ at, text });

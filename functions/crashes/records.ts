@@ -4,7 +4,7 @@ import { attachEvidence, outageKey } from "../outages/records.ts";
 import { type OutageRecord, retentionMs } from "../outages/rules/outage.ts";
 import type { TellingLine } from "./rules/telling-line.ts";
 
-// The index is in the outage log. The texts have a bucket that no instance copies into memory.
+// The index of crashes is in the bucket of the outage log. The full texts have their own bucket, which no instance copies into memory.
 
 /** How many outages of a machine keep their full text. */
 export const maxCrashes = 10;
@@ -12,7 +12,7 @@ export const maxCrashes = 10;
 /** What was read from one source. */
 export interface Finding extends CrashText {
   readonly telling?: TellingLine | undefined;
-  /** Identifies the newest panic in the BMC's log, so that it explains no later outage. */
+  /** Identifies the newest panic in the BMC's log, so that the same panic is not blamed for a later outage. */
   readonly panicId?: string | undefined;
   readonly logEndsBeforeMs?: number | undefined;
 }
@@ -44,7 +44,7 @@ const rankOf = ({ telling }: Finding): number => telling?.rank ?? Number.MAX_SAF
 export const crashesOf = async (store: Store, machine: string): Promise<readonly IndexedCrash[]> =>
   (await indexes(store).get(indexKey(machine)))?.value.crashes ?? [];
 
-/** A later reading of a source replaces an earlier one only if it has more to tell. */
+/** A later reading of a source replaces an earlier one only if the earlier one is empty, or the later one explains the crash better. */
 function merged(stored: readonly Finding[], findings: readonly Finding[]): Finding[] {
   const bySource = new Map(stored.map((finding) => [finding.source, finding]));
   for (const finding of findings) {
@@ -95,7 +95,7 @@ export async function readCrashSummaries(store: Store, machine: string): Promise
   }));
 }
 
-/** The same with their full text. */
+/** Like `readCrashSummaries`, with the full text of each source. */
 export async function readCrashes(store: Store, machine: string): Promise<Crash[]> {
   const withTexts = async (summary: CrashSummary): Promise<Crash> => {
     const findings = (await texts(store).get(outageKey({ machine, number: summary.outage })))?.value ?? [];

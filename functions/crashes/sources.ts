@@ -7,16 +7,16 @@ import type { Finding } from "./records.ts";
 import { lastLines, plainLine } from "./rules/lines.ts";
 import { findTellingLine, lowestRank, signatureOf, type TellingLine } from "./rules/telling-line.ts";
 
-/** With the two sources in memory, an outage has at most 64 KiB of text. */
+/** Together with the recorded console and kernel stream, these limits keep the text of an outage within 64 KiB. */
 const kernelLogBytes = 20 * 1024;
 const bmcLogBytes = 4 * 1024;
 /** BMCs count whole seconds, and their clock is read with a delay. */
 const clockErrorMs = 10_000;
 
-/** An outage, and what tells its evidence from that of earlier ones. */
+/** An outage, and the data needed to tell its evidence apart from that of earlier outages. */
 export interface Inquiry {
   readonly outage: OutageRecord;
-  /** Older lines do not explain it. */
+  /** Lines from before this time cannot explain the outage. */
   readonly since: number;
   readonly earlierPanicIds: readonly (string | undefined)[];
   readonly signal: AbortSignal;
@@ -27,7 +27,7 @@ export interface CrashDevices extends Pick<Ports, "power" | "talos"> {
   readonly bmcTime?: ((machine: string, signal: AbortSignal) => Promise<number | undefined>) | undefined;
 }
 
-/** A device that fails gives a finding that says so. A source that the machine does not have gives none. */
+/** Reads one source. If the device fails, the finding contains the error. If the machine lacks this source, there is no finding. */
 export async function attempt(source: CrashSource, read: () => Promise<Omit<Finding, "source">>): Promise<Finding[]> {
   try {
     return [{ source, ...(await read()) }];
@@ -37,7 +37,7 @@ export async function attempt(source: CrashSource, read: () => Promise<Omit<Find
   }
 }
 
-/** Reads the kernel log of a machine that is back: of its previous boot, or of this one if it has not restarted. */
+/** Reads the kernel log of a machine that is up again: the log of its previous boot, or of the current boot if it has not restarted. */
 export async function readKernelLog({ outage, signal, since }: Inquiry, { talos }: CrashDevices): Promise<Omit<Finding, "source">> {
   const system = talos.of(outage.machine);
   const isSameBoot = outage.endBootId === outage.bootId;
@@ -57,7 +57,7 @@ export async function readKernelLog({ outage, signal, since }: Inquiry, { talos 
 
 const timeOf = (line: string): number => Date.parse(/^ *\w+: +\w+: \[([^\]]+)\]/.exec(line)?.[1] ?? "");
 
-/** Reads the BMC's log, after every other request to that BMC. */
+/** Reads the BMC's log at low priority, so that other requests to that BMC go first. */
 export async function readBmcLog(inquiry: Inquiry, { bmcTime, power }: CrashDevices, clock: Clock): Promise<Omit<Finding, "source">> {
   const { earlierPanicIds, outage, signal, since } = inquiry;
   const log = await power.of(outage.machine, "to-show").eventLog({ limit: 32 }, signal);

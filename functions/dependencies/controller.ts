@@ -31,7 +31,7 @@ export function dependenciesController(
   sources: DependencySources,
 ): Controller {
   const { inventory, resolver } = sources;
-  /** Kept while the API is down, which is when the dependencies matter. */
+  /** The last known Nodes and Services. They are kept while the API is down, which is when the dependencies matter. */
   let seen: Pick<ClusterAddresses, "nodes" | "services"> | undefined;
   let faults: readonly DependencyFault[] | undefined;
 
@@ -45,7 +45,7 @@ export function dependenciesController(
     const mayAct = async (machine: string): Promise<boolean> => (await trustNow(machine, runtime.settings, inventory)).set !== "observe";
     const unprotected = await filterAsync(exposedBy(dependency, inventory), mayAct);
     if (unprotected.length > 0) return unprotected.map((machine) => ({ ...faultOf(dependency, machine), dependency }));
-    // If accepted news becomes a fault, because the last alternative has gone, the acceptance ends.
+    // The severity is the key, so that an operator's acceptance ends if news becomes a fault because the last alternative is gone.
     return [{ subject: subjectOf(dependency), key: describeDependency(dependency, []).severity, dependency }];
   }
 
@@ -63,7 +63,7 @@ export function dependenciesController(
       seen = read ?? seen;
       const found = await surveyDependencies(current, seen ?? { nodes: [], services: [] });
       keepDependencies(runtime, found);
-      // After a start without the API, the problems that are listed stay.
+      // If the API has not answered since this instance started, leave the listed problems as they are.
       if (seen) faults = (await Promise.all(found.map(faultsOf))).flat();
       return read ? undefined : retryMs;
     },

@@ -47,7 +47,8 @@ const wordings: Readonly<Record<Role, Wording>> = {
 };
 
 /**
- * Says what would fail. It is a fault only if a recovery, the urgent message or a restore would fail; anything else is news.
+ * Describes what would fail together with the cluster. The problem is a fault only if a recovery, an urgent message or a restore would
+ * fail; anything else is news.
  *
  * @param unprotected the machines that Lightsout should recover, and cannot because of this dependency
  */

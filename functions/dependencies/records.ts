@@ -3,7 +3,10 @@ import type { Dependency, Role } from "./rules/find.ts";
 
 type Instance = Pick<RuntimeContext, "picture">;
 
-/** By instance, because each resolves names on its own host. Not a field of `RuntimeContext`, because that type is public. */
+/**
+ * The dependencies of each Lightsout instance, because each instance resolves names on its own host. They are not a field of
+ * `RuntimeContext`, because that type is public.
+ */
 const byInstance = new WeakMap<FleetPicture, ReadonlyMap<string, readonly Dependency[]>>();
 
 /** Keeps the last dependencies in memory for the prediction of readiness. */
@@ -24,7 +27,7 @@ export const selfHostedBy = ({ picture }: Instance, machine: string, role: Role)
 /** The subject of a dependency's problem. */
 export const subjectOf = ({ location, role }: Dependency): string => `${role}-${location.id}`;
 
-/** What a person accepts for a machine that a dependency leaves unprotected. */
+/** The fault that an operator can accept for a machine that a dependency leaves unprotected. */
 export const faultOf = (dependency: Dependency, machine: string): Fault => ({
   subject: subjectOf(dependency),
   machine,

@@ -14,7 +14,7 @@ export interface DependencySources {
   readonly configs: Pick<MachineConfigs, "virtualAddresses">;
 }
 
-/** The host names and addresses that a recovery or a notification needs. Those of single machines come last. */
+/** The host names and addresses that a recovery or a notification needs. The addresses of the machines themselves come last. */
 export function hostsOf({ endpoints, inventory }: Pick<DependencySources, "endpoints" | "inventory">): string[] {
   const ofMachines = inventory.machines().flatMap(({ address }) => address ?? []);
   return [...new Set([...endpoints().map(({ host }) => host), ...ofMachines])];
@@ -30,7 +30,8 @@ export async function surveyDependencies(
   const controlPlane = inventory.machines().find(({ role }) => role === "control-plane");
   const virtual = (controlPlane && (await configs.virtualAddresses(controlPlane.name))) ?? [];
   const found = findDependencies([...endpoints(), ...resolvers], { ...seen, machines, virtual }, resolver.known);
-  // One or two control planes lose the API with any of them, whatever its address, and are recovered without it.
+  // A cluster with one or two control planes loses its API when any of them fails, whichever address the kubeconfig has. Lightsout recovers
+  // such a control plane without the API, so the dependency is not reported.
   const takesQuorum = (machine: string): boolean => inventory.has(machine) && isIndispensable(machine, { inventory });
   return found.filter(({ role, selfHosted }) => role !== "api" || !selfHosted.some(takesQuorum));
 }

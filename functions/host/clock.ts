@@ -15,7 +15,7 @@ import {
 
 /** The same limit as in `lightsout doctor`. */
 const maxOffsetMs = 120_000;
-/** NTP usually corrects the clock soon after a boot, so only this many readings in a row are a problem. */
+/** NTP usually corrects the clock soon after a boot, so a problem is reported only after this many bad readings in a row. */
 const minReadings = 3;
 
 type Offset = Awaited<ReturnType<Required<Cluster>["clockOffset"]>>;
@@ -38,7 +38,8 @@ export function clockController(
     runsOn: "all",
     everyMs: 60_000,
     async reconcile({ signal }): Promise<void> {
-      // An outage of the API has its own problem. It does not correct the clock, but the certificate no longer explains it.
+      // An outage of the API is reported as another problem. The clock is still wrong during an outage, so keep a measured offset. Drop an
+      // earlier certificate error, because the certificate is no longer why the request fails.
       offset = await cluster.clockOffset?.(signal).catch(onDeviceFailure(typeof offset === "number" ? offset : undefined));
       const problem = clockProblem(offset, host, clock.now());
       readings = problem ? readings + 1 : 0;
@@ -67,7 +68,10 @@ function clockProblem(offset: Offset, host: string, now: number): Problem | unde
   };
 }
 
-/** Keeps the countdowns of holds, attestations and arms. Every instance runs it, because each host has its own monotonic clock. */
+/**
+ * Saves the remaining time of holds, power-off confirmations and network boot permissions. Every instance runs this controller, because
+ * each host has its own monotonic clock.
+ */
 export function expiryController(runtime: Pick<RuntimeContext, "clock" | "picture" | "store">): Controller {
   return {
     name: "expiry",

@@ -1,12 +1,12 @@
 import type { Resolver } from "#adapters/dns/port.ts";
 import { type Controller, encodeToken, lightsout, listed, minuteMs, type Problem, problemId, type RuntimeContext } from "#events";
 
-/** A DNS server that restarts notifies nobody: only this many failed rounds in a row are a problem. */
+/** A problem is reported only after this many failed rounds in a row, so that the restart of a DNS server does not notify anyone. */
 const minRounds = 3;
 
 /**
- * Resolves the names that Lightsout needs ahead of time, because a chat may not be contacted before the emergency. Saves their addresses,
- * and reports lookups that keep failing.
+ * Resolves the names that Lightsout needs ahead of time, because a chat service might otherwise first be looked up during an emergency.
+ * Saves their addresses, and reports lookups that keep failing.
  */
 export function dnsController(
   { localProblems, picture }: Pick<RuntimeContext, "localProblems" | "picture">,
@@ -23,7 +23,7 @@ export function dnsController(
     name: "dns",
     task: "save the addresses that it needs while DNS is down",
     runsOn: "all",
-    // At 10,000 names, every five minutes.
+    // Every minute for up to 2,000 names, rising to every five minutes at 10,000 names.
     everyMs: minuteMs * Math.min(5, Math.max(1, names.length / 2000)),
     async reconcile({ signal }): Promise<number | undefined> {
       await resolver.refresh(names, signal);
@@ -37,7 +37,7 @@ export function dnsController(
 }
 
 function dnsProblem({ failureOf, known }: Resolver, names: readonly string[], host: string): Problem | undefined {
-  // A name that has never existed is a typo, which its BMC or chat reports.
+  // A name that has never resolved and does not exist is a typo. It is reported as a problem of the BMC or chat that uses it.
   const failing = names.filter((name) => failureOf(name) !== undefined && (failureOf(name) !== "ENOTFOUND" || known(name).length > 0));
   if (failing.length === 0) return undefined;
   const unknown = failing.filter((name) => known(name).length === 0);

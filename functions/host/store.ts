@@ -18,7 +18,7 @@ export function storeController(
 
   async function check(): Promise<LocalProblem[]> {
     const health = await store.health();
-    // The space is optional: `health` has already shown whether the store answers.
+    // A failure to read the free space is ignored, because `health` has already shown whether the store answers.
     const space = store.space && (await withinOr(clock, timeoutMs / 4, store.space(), undefined).catch(() => undefined));
     if (space?.is === "full") return cannotWrite(space.detail, space.fix);
     if (!health.ok) return cannotWrite(health.detail);

@@ -30,9 +30,7 @@ const itself = { kind: "automatic", who: "Lightsout" } as const;
 /** How many events are read at a time, and how many for one page at most. */
 const [atOnce, maxRead] = [250, 5000];
 
-/**
- * Reads a page of the audit log. The log is a view of the stored events, so it contains every order, whichever interface it came through.
- */
+/** Reads a page of the audit log. The log is a view of the stored events, so it contains every request from every interface. */
 export async function readAudit(runtime: Runtime, filter: AuditFilter): Promise<AuditPage> {
   const { after = 0, limit } = filter;
   const since = filter.since === undefined ? 0 : Date.parse(filter.since);
@@ -72,7 +70,7 @@ async function entryOf(runtime: Runtime, record: LogRecord): Promise<AuditEntry 
   return { seq: record.seq, at: new Date(record.time).toISOString(), ...told, ...(typeof machine === "string" && { machine }), data };
 }
 
-/** An approval and a cancellation name only their run. */
+/** Looks up the machine of a run, because the event of an approval or a cancellation names only the run. */
 async function machineOfRun({ specs, store }: Runtime, run: unknown): Promise<unknown> {
   if (typeof run !== "string" || !/^\w{1,64}$/.test(run)) return undefined;
   // A wildcard in place of the function would search all journals.
@@ -105,7 +103,7 @@ async function toldBy(runtime: Runtime, event: StoredCloudEvent): Promise<Told |
   };
 }
 
-/** How a run has ended, with its acts. `undefined` if nobody ordered it and it sent nothing. */
+/** How a run has ended, with its actions. `undefined` if nobody requested the run and it performed no action. */
 async function ofRun({ site, store }: Runtime, data: AuditEntry["data"]): Promise<Told | undefined> {
   const { reason, run, status = "parked" } = data;
   const what = String(data.function);
@@ -113,7 +111,7 @@ async function ofRun({ site, store }: Runtime, data: AuditEntry["data"]): Promis
   const [started] = entries;
   if (started?.is !== "started") return undefined;
   const who = started.event.lsactor;
-  // Later acts of a parked run belong to the entry of its end.
+  // Actions after the run was parked belong to the audit entry for the end of the run.
   const parked = status === "parked" ? entries.findIndex((entry) => entry.is === "parked" && entry.step === data.step) : -1;
   const acts = actsOf(parked === -1 ? entries : entries.slice(0, parked));
   if (who === undefined && acts.length === 0) return undefined;
@@ -126,7 +124,7 @@ async function ofRun({ site, store }: Runtime, data: AuditEntry["data"]): Promis
   };
 }
 
-/** An act that was left undone before it was sent has no intent, so its step is named instead. */
+/** Lists the actions of a run. An action that was given up before it was sent has no `intent` entry, so its step is named instead. */
 const actsOf = (entries: readonly Entry[]): string[] =>
   entries.flatMap((intent) => {
     if (intent.is === "done" && undoneIn(intent) && !entries.some((one) => one.is === "intent" && one.step === intent.step))
@@ -138,7 +136,10 @@ const actsOf = (entries: readonly Entry[]): string[] =>
 
 const maxPerHour = 100;
 
-/** Stores notes, and logs them. A viewer can cause any number, so a worker keeps at most 100 of one kind in an hour. */
+/**
+ * Stores audit notes, and logs them. A viewer can cause any number of notes, so a Lightsout instance keeps at most 100 per hour for each
+ * user and kind of note.
+ */
 export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: string): OperatorApi["note"] {
   const counts = new Map<string, number>();
   let since = clock.mono();

@@ -14,14 +14,14 @@ const unread = "Lightsout cannot read the cluster's pods, so no machine wakes or
 const iso = (at: number) => new Date(at).toISOString();
 const timeOf = (at: number | undefined) => (at !== undefined && Number.isFinite(at) ? iso(at) : undefined);
 
-/** The sum of what is known; `undefined` if nothing is. */
+/** The sum of the known values; `undefined` if no value is known. */
 export const sum = (values: readonly (number | undefined)[]) =>
   values.reduce((total, value) => (value === undefined ? total : (total ?? 0) + value), undefined);
 
 const saving = (wattHours: number | undefined, price: number | undefined): Saving | undefined =>
   wattHours === undefined ? undefined : { kWh: Math.round(wattHours) / 1000, money: price && Math.round((wattHours * price) / 10) / 100 };
 
-/** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
+/** Which machines sleep, why, and what happens next. Reads only from memory. Throws LO_UNKNOWN_POOL. */
 export async function viewCapacity(
   { picture }: Pick<RuntimeContext, "picture">,
   ports: Pick<Ports, "capacity" | "policy" | "scheduling" | "supplies">,
@@ -40,14 +40,14 @@ export async function viewCapacity(
     ({ members, name }) => name === (only ?? name) && (rack === undefined || members.some(isInRack)),
   );
   const members = only === undefined ? all.filter(({ entry, scale }) => scale ?? entry.asleep) : (pools[0]?.members.filter(isInRack) ?? []);
-  // Only a limit can veto, and a plan is the costly part.
+  // Only a power limit can veto a wake, and planning wakes is expensive, so plan only if a limit is set.
   const { limit, perRack, price } = ports.policy.watts;
   const vetoed = load && (limit ?? perRack) ? planWakes(fleet, load, ports).vetoed : undefined;
   const blockOf = (one: Member) => whyNotWoken(one, now) ?? vetoed?.get(one.name);
-  const first = new Set(pools.map((pool) => cheapestFirst(pool.members.filter((one) => one.state === "asleep" && !blockOf(one)))[0]));
+  const nextUp = new Set(pools.map((pool) => cheapestFirst(pool.members.filter((one) => one.state === "asleep" && !blockOf(one)))[0]));
   const nextOfSleeper = (one: Member) => {
     const block = blockOf(one);
-    return block ? `cannot be woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
+    return block ? `cannot be woken: ${block}` : (otherScaler(one.scale) ?? (nextUp.has(one) ? "next to wake" : undefined));
   };
   const on = all.filter(countsAsOn);
   const timed = Map.groupBy(timedWakes(fleet.demands, now), ({ machine }) => machine);
@@ -75,7 +75,7 @@ export async function viewCapacity(
   };
 }
 
-/** What all sleeps of these machines have saved. */
+/** The energy and money that these machines have saved by sleeping. */
 export const savedBy = (members: readonly Member[], now: number, price: number | undefined): Saving | undefined =>
   saving(sum(members.flatMap((one) => [one.learned.savedWh, savingOf(one.learned, one.watts?.standby, offUntil(one, now))])), price);
 
@@ -86,10 +86,10 @@ export const upsRows = async ({ supplies }: Pick<Ports, "supplies">, store: Even
     ...{ charge: reading?.charge, runtimeMs: reading?.runtimeMs, watts: reading?.watts },
   }));
 
-/** What a machine draws. The last reading of a sleeper may be from before its shutdown. */
+/** A machine's power draw. The last reading of a sleeping machine may be from before its shutdown, so its standby draw is used. */
 export const drawOf = ({ power, state, watts }: Member) => (state === "asleep" && power?.state !== "on" ? watts?.standby : watts?.now);
 
-/** A sleeper stops saving energy as soon as it is on. */
+/** A sleeping machine stops saving energy as soon as it is powered on. */
 const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && power.since ? Date.parse(power.since) : now);
 
 function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {

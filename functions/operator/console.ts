@@ -16,8 +16,8 @@ interface Writable {
 }
 
 /**
- * Shows event logs and consoles. Typing is not an act, so no guard checks it. It needs a hold or a freeze instead:
- * otherwise Lightsout would treat a machine in its firmware setup as lost, and cut its power.
+ * Shows BMC event logs and serial consoles. Typing is not an action, so no guard checks it. It requires a hold or a freeze instead:
+ * otherwise Lightsout would treat a machine in its firmware setup as unresponsive, and force it off.
  */
 export function createConsoles(
   { clock, settings, store }: Pick<RuntimeContext, "clock" | "settings" | "store">,
@@ -37,7 +37,7 @@ export function createConsoles(
     });
   };
 
-  /** Calls `cut` when a run on any worker is about to cut the machine's power. Its second attempt then finds the console closed. */
+  /** Calls `cut` when a run on any instance is about to force the machine off. The run's second attempt then finds the console closed. */
   const onCut = async (machine: string, cut: () => void) =>
     store.log.follow("journal", "*.*", await store.log.position("journal"), ({ data }) => {
       const entry = data as unknown as Entry;
@@ -90,14 +90,14 @@ export function createConsoles(
       return { id, close: serial.close };
     },
     async typeOnConsole({ by, id, machine }, keys) {
-      const found = writable.get(id);
-      if (found?.by !== by || found.machine !== machine) {
+      const session = writable.get(id);
+      if (session?.by !== by || session.machine !== machine) {
         const hint = "Open the console with --write, and send the input to the same Lightsout instance";
         throw new LightsoutError("LO_CONSOLE_UNKNOWN", `you have no writable console of ${machine} with this id`, { hint });
       }
       await needHold(machine);
-      found.typed += keys.length;
-      await found.serial.type(keys);
+      session.typed += keys.length;
+      await session.serial.type(keys);
     },
   };
 }

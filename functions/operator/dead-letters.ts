@@ -54,8 +54,8 @@ export function createDeadLetters({
 const maxRefusedPerDay = 100;
 
 /**
- * Stores refused events as dead letters, and logs them. Anybody can send such events, so subject and reason are shortened, and a worker
- * stores no more than 100 a day.
+ * Stores refused events as dead letters, and logs them. Anybody can send such events, so the subject and reason are truncated, and a
+ * Lightsout instance stores no more than 100 a day.
  */
 export function keepRefused({ clock, secrets, store }: Pick<RuntimeContext, "clock" | "secrets" | "store">, log: Pick<RuntimeLog, "note">) {
   let since = Number.NEGATIVE_INFINITY;

@@ -9,7 +9,7 @@ import type { FleetSources } from "./fleet-view.ts";
 
 /** Kubernetes's default time until a Node is Unknown. */
 const unknownMs = 50_000;
-/** Besides `offFor`: the probes before each act, the BMC's latency, and the removal of the pods. */
+/** The time that fencing takes in addition to `offFor`: the probes before each action, the BMC's latency, and the removal of the pods. */
 const fenceMs = 15_000;
 const shorterPatience = "set a shorter grace period (patience), at the risk of forcing the machine off during a restart";
 
@@ -21,7 +21,7 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
   const record = (await ports.history.evidence.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
-  // Probing begins when the lease is late, and a restart could have hidden in a longer time than this.
+  // Probing of the BMC begins only when the Node's lease is late. If that takes longer than `maxGapMs`, a restart could go unnoticed.
   const hasSlowLease = lateMs(node) > maxGapMs;
   const calibration = isUnreadable || hasSlowLease || power?.disproved ? undefined : valid;
   const isLearned = await ports.inventory.learnPatience?.(name);

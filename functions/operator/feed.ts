@@ -20,7 +20,7 @@ type Runtime = Pick<RuntimeContext, "bus" | "clock" | "localProblems" | "site" |
 const pageSize = 250;
 const maxSearched = 5000;
 
-/** A request that starts no run is complete only in the audit log. These fields describe its effect, which viewers can see. */
+/** For a request that starts no run, only the audit log shows the full data. Viewers see just these fields, which describe its effect. */
 const visibleFields: ReadonlyMap<string, readonly string[]> = new Map<BuiltinType, readonly string[]>([
   ["hold-requested", ["scope", "name", "reason", "until"]],
   ["hold-released", ["scope", "name"]],
@@ -43,7 +43,7 @@ function visibleData({ specs }: Runtime, event: StoredCloudEvent): unknown {
   if (isEventOf(auditNoted, event)) return undefined;
   const fields = visibleFields.get(builtinTypeOf(event));
   if (fields) return Object.fromEntries(Object.entries(event.data ?? {}).filter(([name]) => fields.includes(name)));
-  // The journal of a run, which viewers may read, has the whole event that started it.
+  // An event that starts a run is public in full, because viewers can already read it in the run's journal.
   return event.lsdoor === undefined || specs.some(({ on }) => isEventOf(on, event)) ? event.data : undefined;
 }
 

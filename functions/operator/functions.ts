@@ -15,7 +15,7 @@ import { followResults } from "../supervision/results.ts";
 import { isRunbookId, runbookDescriptions } from "../titles/descriptions.ts";
 import { fieldsOf } from "./event-fields.ts";
 
-/** What starts a function, for people. */
+/** Describes the trigger of a function for display. */
 function triggerOf({ on: { command, schedule, type } }: FunctionSpec): string {
   if (schedule) return `cron ${schedule.cron}`;
   return command ? `chat /${command.name} (${command.role})` : type;
@@ -39,7 +39,7 @@ const errorOf = (summary: RunSummary): NonNullable<FunctionView["lastError"]> =>
 function describe(spec: FunctionSpec, bus: BaseContext["bus"]): Pick<FunctionView, "description" | "replaces" | "event"> {
   const { id, on, own } = spec;
   if (!own) return isRunbookId(id) ? { description: runbookDescriptions[id] } : {};
-  // An event is sent by its name, which may mean a site's event of the same name.
+  // An event is sent by name. If the site defines an event with the same name, that name refers to the site's event instead.
   const canBeSent = on.origin !== "internal" && bus.known.get(on.type) === on;
   const fields = canBeSent ? fieldsOf(on) : undefined;
   return { ...(isRunbookId(id) && { replaces: true }), ...(canBeSent && { event: { type: on.type, ...(fields && { fields }) } }) };

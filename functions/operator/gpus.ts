@@ -77,7 +77,7 @@ export async function listGpus(
   return { now: iso(clock.now()), table: xidSource, gpus };
 }
 
-/** Such as `3/4`, for the list of machines. A Node does not count what a DRA driver offers. */
+/** The GPU count for the list of machines, such as `3/4`. A Node's capacity does not include GPUs that a DRA driver offers. */
 export async function gpuCountText({ gpus, name }: Machine, node: NodeView | undefined, { store }: Pick<RuntimeContext, "store">) {
   if (gpus === 0) return "";
   const byDra = node?.gpus.capacity === 0 && (await createGpuRecords(store).of(name)).byDra;

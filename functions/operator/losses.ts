@@ -8,13 +8,16 @@ import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;
 
-/** A recovery does nothing for a machine that is sick and answers: it only waits for it to fall silent. */
+/**
+ * Whether a recovery is waiting on a machine that is unhealthy but still responds. The recovery does nothing for such a machine until it
+ * stops responding.
+ */
 export const waitsInVain = (run: RunSummary, diagnosis: Diagnosis | undefined): boolean =>
   run.status === "waiting" && run.step?.startsWith(nothingAnswers) === true && diagnosis?.remedy !== undefined;
 
 /**
- * Which machines are lost now, what they have in common, and what is being done about each. Reads the watched Nodes and the fleet picture.
- * It asks the cluster only while no watch is connected.
+ * Which machines are unresponsive now, what they have in common, and what is being done about each. Reads the watched Nodes and the fleet
+ * picture, and queries the cluster only while no watch is connected.
  */
 export async function readLosses({ limits, runtime, ports }: FleetSources & { readonly limits: StormLimits }): Promise<Outage> {
   const seen = ports.cluster.seen();

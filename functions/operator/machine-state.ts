@@ -14,9 +14,9 @@ import type { FleetSources } from "./fleet-view.ts";
 // The parts of a machine's state that the list of machines and `why` both show.
 
 /**
- * What each way to switch the machine can do and prove.
+ * What each power method of the machine can do and confirm.
  *
- * @param can what its `bmc` has said that it can do, if it has been read
+ * @param can the capabilities that the machine's BMC has reported, if it has been read
  */
 export function waysWith(machine: Machine, can: WayFacts["can"], drill: Drill | undefined): Way[] {
   if (!machine.mains) return waysOf(machine, { can });
@@ -27,13 +27,13 @@ export function waysWith(machine: Machine, can: WayFacts["can"], drill: Drill | 
   });
 }
 
-/** `waysWith` for what was last read of the machine. */
+/** Calls `waysWith` with the last known capabilities and drill of the machine. */
 export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
   const read = async () => ports.power.of(machine.name).capabilities();
   return waysWith(machine, machine.bmc && (await read().catch(ignoreDeviceFailure)), await runtime.settings.drill(machine.name));
 }
 
-/** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */
+/** All holds on a machine: those that operators have set in Lightsout, and the hold annotation on its Node. */
 export async function holdsOn(
   machine: Machine,
   { runtime: { clock, settings } }: FleetSources,
@@ -41,12 +41,12 @@ export async function holdsOn(
   node: NodeView | undefined | "silent",
 ): Promise<string[]> {
   const now = clock.now();
-  const told = holdsCovering(await settings.holds(now), machine).map(holdText);
-  const written = node === "silent" ? heldAsLastSeen(machine.name, await settings.nodeHold(machine.name), now) : heldByNode(node, now);
-  return written === undefined ? told : [...told, written];
+  const stored = holdsCovering(await settings.holds(now), machine).map(holdText);
+  const onNode = node === "silent" ? heldAsLastSeen(machine.name, await settings.nodeHold(machine.name), now) : heldByNode(node, now);
+  return onNode === undefined ? stored : [...stored, onNode];
 }
 
-/** The holds on a machine without asking the cluster. For its Node, what was last seen there counts. */
+/** The holds on a machine, without querying the cluster. For the Node's hold annotation, the last observed value is used. */
 export async function heldByStore(machine: Machine, { clock, incidents, ledger, settings }: FleetSources["runtime"]): Promise<Held> {
   const now = clock.now();
   const [holds, seen, { quarantine }, incident] = await Promise.all([
@@ -72,7 +72,7 @@ export async function heldByStore(machine: Machine, { clock, incidents, ledger, 
   };
 }
 
-/** What runs left on a machine, each with the command that undoes it. */
+/** The pending cleanup that runs have left on a machine, such as a cordon, each with the command that undoes it. */
 export const leftOn = ({ left }: MachineFacts): string[] => left.map(({ kind, run, undo }) => `${kind} of run ${run}: ${undo}`);
 
 /**

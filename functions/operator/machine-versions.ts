@@ -24,14 +24,14 @@ export async function readVersions(sources: {
   return ({ machine: { name }, node }, status) => {
     const serves = status.node === "ready";
     const sleep = serves ? undefined : learned.get(learnedKey(name))?.value.sleep;
-    // A Node that does not report may have booted another system since, and then Talos knows better.
+    // If the Node is not Ready, the machine may have booted another version since the Node's last report, so prefer the version from Talos.
     const booted = () => sleep?.system?.version ?? talosRecord.in(seen, name)?.boot?.version;
     const onNode = talosVersionIn(node?.osImage || sleep?.osImage);
     const declared = configs.versions(name);
     const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);
     const kubernetes = versionOf(node?.kubeletVersion || sleep?.kubelet, declared?.kubernetes);
-    const [one, other] = [differs("Talos", talos), differs("Kubernetes", kubernetes)];
-    const drift = one && other ? `${one}, and ${other}` : (one ?? other);
+    const [talosDrift, kubernetesDrift] = [differs("Talos", talos), differs("Kubernetes", kubernetes)];
+    const drift = talosDrift && kubernetesDrift ? `${talosDrift}, and ${kubernetesDrift}` : (talosDrift ?? kubernetesDrift);
     const isOld = !serves && !status.states.includes("on") && Boolean(talos.running ?? kubernetes.running);
     return { talos, kubernetes, ...(isOld && { lastKnown: true }), ...(drift && { drift: `runs ${drift}` }) };
   };

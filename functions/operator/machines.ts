@@ -59,7 +59,7 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   const recall = await options.cache?.(look, guards);
   const objections = createObjections(look, guards);
   const predict = createPrediction(look);
-  // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
+  // Querying a BMC may pin its certificate, which the fleet picture does not show yet. So a live list reads pins from the store.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const factsOf = await readShownFacts(options, look);
   const queue = await options.queued?.();
@@ -110,9 +110,9 @@ async function judgeRow({ machine, node }: MachineFacts, { drills, look, objecti
     seen,
     seemsOff,
     hasLight: [...(can ?? bmc?.can ?? [])].includes("identify"),
-    // Outlets that answer prove nothing before a drill.
+    // A reading of the outlets confirms that the machine is off only after a drill has verified them.
     canProveOff: isCutByOutlets(machine) ? isRead && ways.some(({ proves }) => proves.includes("off")) : seen.canProveOff,
-    // Most machines have the same, so the cache holds one copy.
+    // Most machines have the same power methods, so the cached rows share one copy.
     ways: sharedWays(JSON.stringify(ways)),
     trusted,
     drill,
@@ -131,7 +131,8 @@ async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow>
   const judge = (): Promise<JudgedRow> => judgeRow(facts, listing);
   const part = await (recall?.(facts, judge) ?? judge());
   const { drill, objections, pinned, seemsOff, seen, trusted } = part;
-  // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
+  // The fleet picture has no reading if the machine has no power device, or if that device is not responding. An operator's confirmation
+  // that the machine is off may replace the reading.
   const isAsked = look.isLive || !facts.power || facts.power.silent || facts.asked;
   const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
   const row: { -readonly [Key in keyof MachineRow]: MachineRow[Key] } = {
@@ -159,7 +160,7 @@ async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow>
     objections,
     readiness: await predict(facts, objections),
   };
-  // Assigned, because spreading this many optional fields is slow.
+  // The optional fields are assigned one by one, because spreading this many is slow.
   const hardware = look.hardware(machine);
   const queued = queue?.get(name);
   const holder = claims.get(machineToken(name))?.value;
@@ -182,7 +183,7 @@ async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow>
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;
 
-/** `isRead`: the BMC has told both its power state and what it can do. */
+/** Reads a BMC through the view. `isRead` is true if the BMC has reported both its power state and its capabilities. */
 async function askBmc(
   machine: Machine,
   node: NodeView | undefined,
@@ -193,7 +194,7 @@ async function askBmc(
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
   const failure = silent.get(machine.name);
   const unread = failure ? powerFailureText(failure) : isStale ? "stale" : "not read yet";
-  // While a BMC cannot be read, its mainboard may have been replaced.
+  // Ignore the last known identity while the BMC cannot be read, because the mainboard may have been replaced.
   const told = identity.status === "fulfilled" && machine.bmc && !failure ? identity.value : undefined;
   const isRead = state.status === "fulfilled" && capabilities.status === "fulfilled";
   const seen: Seen = {
@@ -232,7 +233,7 @@ function judgedWithoutBmc(machine: Machine, silence: unknown, node: NodeView | u
   };
 }
 
-/** The identifiers that each of the three sources reports for the machine. */
+/** The identifiers that the inventory, the BMC and the Node each report for the machine. */
 function witnessesOf(machine: Machine, told: BmcIdentity | undefined, view: NodeView | undefined): MachineRow["witnesses"] {
   const inventory = identifiers(machine.uuid, machine.serial);
   const bmc = identifiers(told?.uuids.find((uuid) => !isPlaceholderUuid(uuid)) ?? told?.uuids[0], told?.serial);

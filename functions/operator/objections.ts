@@ -20,7 +20,7 @@ export function createObjections(look: FleetView, guards: readonly Guard[], only
     const doubt = await doubtWithoutQuorum(name, path, look);
     if (doubt) against.push({ against: ["recovery"], guard: "quorum-loss", says: "ask", ...doubt });
     if (!mains) return [...(await ofBmc(machine, path, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
-    // Outlets that answer prove nothing before a drill.
+    // A reading of the outlets confirms that the machine is off only after a drill has verified them.
     if (!isCutByOutlets(machine) || whyUnproven(machine, await look.runtime.settings.drill(name)) === undefined) return against;
     return [ofUnprovenOutlets(machine), ...against.filter(({ guard, says }) => guard !== "mains" || says !== "ask")];
   };

@@ -41,7 +41,7 @@ function sentenceOf(acts: ReturnType<typeof actsToCome>, machine: Machine, journ
   return conjunction.format(phrases);
 }
 
-/** Returns a function that says what a run would do to its machine, by the rules of the plan in the dashboard. */
+/** Returns a function that describes what a run would do to its machine. It uses the same rules as the plan in the dashboard. */
 export function createPlanActs(sources: Sources): NonNullable<RuntimeContext["planActs"]> {
   const { ports, runtime } = sources;
   return async (id, name, journal) => {

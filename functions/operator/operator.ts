@@ -58,7 +58,7 @@ import type { Tally } from "./tally.ts";
 import { createVerdictCache } from "./verdict-cache.ts";
 import { explainMachine } from "./why.ts";
 
-/** What `createOperatorApi` needs: a worker with its store, the ports, and values that only the configuration knows. */
+/** What `createOperatorApi` needs: a Lightsout instance with its store, the ports, and values from the configuration. */
 export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested" | "testMessages"> {
   readonly version: string;
   /** The name of the entry point that events record, such as `http@rack-a`. */
@@ -88,9 +88,7 @@ export const guardsForViews =
     return guardsOver({ ...look, stopFile: () => stop });
   };
 
-/**
- * Creates the API for everything that people can read and request. HTTP, the command line and other interfaces for people are built on it.
- */
+/** Creates the API for everything that operators can read and request. HTTP, the command line and the other interfaces are built on it. */
 export function createOperatorApi(options: OperatorOptions): OperatorApi {
   const { configs, ingress, drills, limits, pinOf, ports, stopFile, version, worker } = options;
   const { runtime, runs } = worker;
@@ -210,7 +208,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
 
   async function health(): Promise<Health> {
     const detail = await store.health().catch((error) => ({ ok: false, detail: explain(error) }));
-    // Probes ask every few seconds, so the counts come from the fleet picture.
+    // Health probes call this every few seconds, so the counts come from the fleet picture.
     const seen = async <Value>(bucket: Bucket) => {
       const records = detail.ok ? await runtime.picture.records<Value>(bucket).catch(() => undefined) : undefined;
       return [...(records?.values() ?? [])].map(({ value }) => value);
@@ -240,7 +238,7 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
   const { step, nonce, digest, ask, plan, from, except, until, title }: Titled<typeof asked> = asked;
   const question = { run, function: functionId, machine: key, step, nonce, digest, ask, plan, from, until: new Date(until).toISOString() };
   const machines = builtinTypeOf(summary.event) === quorumLost.type && (plan as Partial<QuorumPlan> | undefined)?.machines;
-  // A question from an older version does not say whether it wipes.
+  // An approval request from an older version does not say whether it wipes a disk, so assume that it does.
   return {
     ...question,
     ...(Array.isArray(machines) && { machines }),
@@ -252,7 +250,7 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
 
 const patienceMs = 20_000;
 
-/** Blinks locator lights and records who asked. This is not an act on the machine: it needs no permit, and no guard checks it. */
+/** Blinks a machine's locator light and records who asked. This is not an action: it needs no permit, and no guard checks it. */
 const identifyOver =
   (
     { bus, site }: Pick<RuntimeContext, "bus" | "site">,

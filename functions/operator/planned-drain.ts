@@ -13,7 +13,7 @@ function drainText(pods: readonly PodView[]): string {
   return [evicted ? `evict ${namesOf(evicted)}` : "no pods to evict", ...(kept ? [`cannot move ${namesOf(kept)}`] : [])].join("; ");
 }
 
-/** Names the pods in the drain step of a built-in function's plan. A plan does not execute that step, so they are read here. */
+/** Adds the pod names to the drain step of a built-in function's plan. Planning does not execute that step, so the pods are read here. */
 export async function withDrainedPods(plan: PlannedRun, machine: string, { cluster }: Pick<Ports, "cluster">): Promise<PlannedRun> {
   const drain = plan.steps.find(({ step }) => step === "drain" || step.endsWith(": drain"));
   if (!drain) return plan;

@@ -13,8 +13,8 @@ import { preflightRun } from "../rules/acts.ts";
 import { pathWithQuorum, type RecoveryPath } from "./recovery-path.ts";
 
 /**
- * What a person wants to know in advance: whether Lightsout could recover the machine by itself, and whether they could switch it off or
- * on.
+ * What an operator wants to know in advance: whether Lightsout could recover the machine automatically, and whether a request to power it
+ * off or on would be allowed.
  */
 export type Prospect = "recovery" | "off" | "on";
 
@@ -35,8 +35,8 @@ interface Case {
   readonly verb: ActVerb;
 }
 
-/** These guards can only judge a machine that is silent: they would object to every healthy one. */
-const later = ["lost", "quorum-loss"];
+/** These guards are skipped. They can only judge an unresponsive machine, and would object to every healthy machine. */
+const skippedGuards = ["lost", "quorum-loss"];
 
 /**
  * Returns a function that tells what the guards would object to if Lightsout acted on a machine now. Nothing is reserved, recorded or sent.
@@ -47,7 +47,7 @@ export function createPreflight(
   specs: readonly FunctionSpec[],
   only?: Prospect,
 ): (machine: string, path?: RecoveryPath) => Promise<readonly Objection[]> {
-  const asked = previews(guards).filter(({ name }) => !later.includes(name));
+  const asked = previews(guards).filter(({ name }) => !skippedGuards.includes(name));
   const usual = pathWithQuorum(specs);
   const request = (prospect: Prospect, event: object, verb: ActVerb): Case => ({
     prospect,
@@ -67,7 +67,8 @@ export function createPreflight(
     for (const one of [recovery, ...requests]) {
       if (!one.spec || (only !== undefined && only !== one.prospect)) continue;
       const intent = intentOf(machine, one, one.spec);
-      // Nothing is reserved or approved here, so this needs less than `askGuards` does. A list asks it for thousands of machines.
+      // Nothing is reserved or approved here, so a plain loop is enough and cheaper than `askGuards`. A list runs it for thousands of
+      // machines.
       for (const guard of asked) {
         try {
           if (guard.concerns?.(intent) !== false) note(one.prospect, guard.name, await guard.check(intent));

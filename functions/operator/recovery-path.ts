@@ -10,15 +10,15 @@ import type { FleetView } from "./fleet-view.ts";
 export interface RecoveryPath {
   /** The controller that detects the failure. */
   readonly controller: "recovery" | "quorum-loss";
-  /** The type of the event on which the power is cut. */
+  /** The type of the event whose run forces the machine off. */
   readonly event: string;
-  /** The functions that must run. The last one cuts the power. Empty if one is missing. */
+  /** The functions that must run. The last of them forces the machine off. Empty if a required function is missing. */
   readonly functions: readonly FunctionSpec[];
   /** Set if etcd would lose its quorum with the machine. `hasMember`: another member would be left to confirm that. */
   readonly withoutQuorum?: { readonly hasMember: boolean };
 }
 
-/** The usual recovery, by the built-in `node-lost`, its replacement, or else another function that restarts lost machines. */
+/** The usual recovery: by the built-in `node-lost`, its replacement, or else another function that restarts unresponsive machines. */
 export function pathWithQuorum(specs: readonly FunctionSpec[]): RecoveryPath {
   const able = specs.filter(({ acts, on }) => on.type === nodeLost.type && acts.some(isRestart));
   const spec = able.find(({ own }) => own !== "added") ?? able[0];
@@ -32,14 +32,17 @@ function pathWithoutQuorum(specs: readonly FunctionSpec[], hasMember: boolean): 
   return { controller: "quorum-loss", event: controlPlaneLost.type, functions, withoutQuorum: { hasMember } };
 }
 
-/** Asks the same control planes as the guard `quorum`, so the view has their answers already. */
+/**
+ * Whether etcd would lose its quorum without the machine. Queries the same control planes as the guard `quorum`, so the view has already
+ * cached their answers.
+ */
 async function readQuorumLoss(machine: string, { ports }: FleetView): Promise<RecoveryPath["withoutQuorum"]> {
   const others = controlPlanesOf(ports).filter((name) => name !== machine);
   const etcd = canAskEtcd(ports) ? await pictureOf(others.length === 0 ? [machine] : others, etcdOf(ports)) : undefined;
   const answering = others.length === 0 ? [] : (etcd?.statuses.filter(({ learner }) => !learner) ?? []);
   const nodes = (await ports.cluster.nodes()).filter(({ controlPlane }) => controlPlane);
   const ready = nodes.filter((node) => node.ready === "true" && node.machine !== machine);
-  // The Node stands in for a member that cannot be asked, such as one that is not in the inventory.
+  // If an etcd member cannot be queried, for example because it is not in the inventory, count it as healthy if its Node is Ready.
   const left = etcd?.members ? answering.length + ready.filter((node) => node.machine === undefined).length : ready.length;
   const voters = etcd?.members?.filter(({ learner }) => !learner).length ?? Math.max(nodes.length, others.length + 1);
   return 2 * left <= voters ? { hasMember: answering.length > 0 } : undefined;
@@ -63,7 +66,7 @@ export function recoveryPathsIn(look: FleetView): (machine: string) => Promise<R
   return pathOf;
 }
 
-/** Why the guard `quorum-loss` would ask for approval. It judges only a machine that is silent, so it cannot be asked in advance. */
+/** Why the guard `quorum-loss` would ask for approval. That guard judges only an unresponsive machine, so it cannot be run in advance. */
 export async function doubtWithoutQuorum(
   machine: string,
   { withoutQuorum }: RecoveryPath,

@@ -2,23 +2,23 @@ import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
 import { counted, humanDuration } from "#events";
 import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../upgrade/rules/rollout-plan.ts";
 
-/** What is known of a machine whose turn has come. */
+/** The progress of a machine that the rollout has reached. */
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {
   readonly begunAt?: number;
   readonly endedAt?: number;
   readonly hasSoaked?: true;
 }
 
-/** What a rollout's table is made of. */
+/** The inputs of a rollout's table. */
 export interface Course {
   readonly subject: Subject;
   readonly plan: RolloutPlan;
   readonly turns: ReadonlyMap<string, Turn>;
-  /** The state of the machines whose turn has not come. */
+  /** The state to show for the machines that the rollout has not reached. */
   readonly rest: "planned" | "queued" | "not-started";
   readonly now: number;
   readonly soakMs: number;
-  /** How long a machine takes, as long as none is done. */
+  /** Estimates how long a machine takes. Used until the first machine has finished. */
   guessMs(planned: Planned): number;
 }
 
@@ -51,7 +51,7 @@ export function tableOf(course: Course): RolloutTable {
   return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [] };
 }
 
-/** How many workers go side by side. Empty if all go alone. */
+/** Describes how many worker Nodes are changed in parallel. Empty if the machines are changed one at a time. */
 function paceOf({ maxUnavailable = {} }: RolloutPlan): string {
   const limits = Object.entries(maxUnavailable);
   const whose = (pool: string) => (pool !== otherPools ? ` of the pool ${pool}` : limits.length > 1 ? ` of ${otherPools}` : "");
@@ -59,7 +59,7 @@ function paceOf({ maxUnavailable = {} }: RolloutPlan): string {
   return limits.length === 0 ? "" : `up to ${counts.join(" or ")} at a time (maxUnavailable)`;
 }
 
-/** Knows nothing of quiet hours, or of how long people take to answer. */
+/** Estimates the remaining time. Ignores quiet hours and the time that operators take to approve. */
 function timeLeft({ guessMs, now, plan, soakMs, turns }: Course): number {
   const took = [...turns.values()].flatMap(({ begunAt, endedAt }) =>
     begunAt === undefined || endedAt === undefined ? [] : endedAt - begunAt,

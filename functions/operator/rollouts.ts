@@ -11,20 +11,20 @@ interface Sources {
   readonly ports: Pick<Ports, "childRuns" | "inventory" | "policy">;
 }
 
-/** What the journal of a rollout has said so far. It grows with every machine, so each entry is read once. */
+/** The state that was read from a rollout's journal so far. The journal grows with every machine, so each entry is read only once. */
 interface Read {
   last: number;
   plan?: RolloutPlan;
-  /** A question about the plan has been answered. */
+  /** Whether an approval request for the plan has been answered. */
   isDecided?: boolean;
-  /** What the steps of the plan's machines mean, by their names. */
+  /** For each step name, the machine that the step belongs to and the kind of step. */
   steps: Map<string, readonly [machine: string, is: keyof typeof rolloutSteps | "child"]>;
   readonly turns: Map<string, Turn>;
 }
 
 const subjectOf = (id: string): Subject | undefined => (Object.hasOwn(subjects, id) ? subjects[id as keyof typeof subjects] : undefined);
 
-/** A site's own function may have the id of a rollout, and other results. */
+/** Checks the shape of a plan, because a site's own function may have the id of a built-in rollout but record other results. */
 const isPlan = (value: unknown): value is RolloutPlan =>
   isObject(value) && "left" in value && ["order", "there"].every((key) => Array.isArray(Reflect.get(value, key)));
 
@@ -71,7 +71,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
     if (summary.status === "finished") open.delete(summary.run);
     else open.set(summary.run, read);
     for (const { data, seq } of await store.log.read("journal", summary.subject, { after: read.last })) {
-      // Another reader may have been faster.
+      // A concurrent call may have processed this entry already.
       if (seq <= read.last) continue;
       read.last = seq;
       take(read, data as unknown as Entry, subject);
@@ -79,7 +79,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
     return read;
   };
 
-  /** A child goes on when its rollout is cancelled, so its own run says how it stands. */
+  /** A child run continues when its rollout is cancelled, so the machine's state is read from the child run. */
   const turnNow = async (parent: string, subject: Subject, machine: string): Promise<Turn> => {
     const child = [parent, subject.childStep(machine), subject.event] as const;
     const end = await ports.childRuns.ended(...child);
@@ -106,12 +106,12 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
       const refresh = async ([machine, turn]: [string, Turn]) =>
         turns.set(machine, { ...turn, ...(await turnNow(summary.run, subject, machine)) });
       await Promise.all([...turns].filter(([, { state }]) => state === "under-way").map(refresh));
-      // A canary soaks from the end of its run, which is some seconds before its rollout says so.
+      // A canary's soak time starts when its run ends, which is a few seconds before the rollout's journal records it.
       const last = read.plan.order.findLast(({ machine }) => turns.has(machine));
       const turn = last && turns.get(last.machine);
       if (last && (turn?.state === "soaking" || (turn?.state === "done" && last.soaks && !turn.hasSoaked)))
         turns.set(last.machine, { ...turn, state: isOver ? "done" : "soaking" });
-      // The question follows the plan after a moment, in which no machine is queued yet.
+      // The approval request comes a moment after the plan. Until then, no machine is shown as queued.
       const isBeforeQuestion = summary.status === "running" && !read.isDecided && turns.size === 0;
       const unstarted = summary.status === "asking" || isBeforeQuestion ? "planned" : "queued";
       return table({ subject, plan: read.plan, turns, rest: isOver ? "not-started" : unstarted });
@@ -123,7 +123,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
       const queued = new Map<string, Queued>();
       for (const summary of rollouts.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt))) {
         const subject = subjectOf(summary.function) as Subject;
-        // Lists work from memory while the store is down.
+        // While the store is down, use the entries that were read earlier, so that lists keep working.
         const { plan, turns } = (await readOf(summary, subject).catch(() => open.get(summary.run))) ?? {};
         for (const { machine, to } of plan?.order ?? [])
           if (!turns?.has(machine)) queued.set(machine, { run: summary.run, of: subject.is, to });

@@ -15,12 +15,12 @@ interface Observed extends Kept {
 }
 
 const isLoss = ({ summary }: Kept): boolean => builtinTypeOf(summary.event) === nodeLost.type;
-/** Only a machine that was down can come back. Any other is also reported Ready, for example after each reload. */
+/** Only a machine that was down can come back. Healthy machines are also reported Ready, for example after each reload. */
 const wasDown = ({ event }: RunSummary): boolean => isRecovery(builtinTypeOf(event) ?? "");
 
 /**
- * Keeps the first run for each loss. A reload or a released hold starts another recovery attempt for the same incident. An alert names no
- * incident: its run is about the same loss if the Node was not Ready in between.
+ * Keeps the first run for each failure. A reload or a released hold starts another recovery attempt for the same incident. An alert names
+ * no incident, so its run belongs to the same failure unless the Node became Ready in between.
  */
 function oncePerLoss(runs: readonly Observed[]): Observed[] {
   const previous = new Map<string, Observed>();
@@ -36,8 +36,8 @@ function oncePerLoss(runs: readonly Observed[]): Observed[] {
 }
 
 /**
- * What Lightsout would have done where it only observes, and what happened afterwards: the machine came back by itself, a person or a later
- * run switched it, or it is still gone. Reads the journals of the last `days`; purged journals are missing.
+ * What Lightsout would have done where trust is `observe`, and what happened afterwards: the machine came back by itself, a later run acted
+ * on it, or it is still down. Reads the journals of the last `days`; purged journals are missing.
  */
 export async function scorecard({ runs, runtime }: Worker, days: number): Promise<Scorecard> {
   const from = runtime.clock.now() - days * 86_400_000;

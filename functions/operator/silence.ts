@@ -6,7 +6,7 @@ import { whyApiIsUnstable } from "../recovery/unstable-api.ts";
 import { chanceToReturn, lastFinding } from "../rules/journals.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
-/** The wait for a silent machine; `undefined` if Lightsout does not wait for it now. */
+/** The grace period of an unresponsive machine; `undefined` if Lightsout is not waiting for the machine now. */
 export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSources): Promise<Silence | undefined> {
   const { entry, incident, machine, node, now, run } = facts;
   const between = (since: number, until: number): Silence => ({
@@ -24,7 +24,7 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
   return between(grace.since, Math.max(grace.until, grace.since + milliseconds(ports.inventory.patience(machine.name))));
 }
 
-/** The wait in a sentence, unless something else will keep Lightsout from acting after it. */
+/** Describes the grace period. `undefined` if there is none, or if a freeze or hold will keep Lightsout from acting when it ends. */
 export function silenceText({
   frozen,
   holds,

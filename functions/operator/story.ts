@@ -34,7 +34,10 @@ function subjectOf(name: string, key: string): string | undefined {
   return Object.hasOwn(sites, key) ? sites[key] : key;
 }
 
-/** What a run does or how it ended, without the details. A run that was cut short may have acted, so nothing is claimed about its machine. */
+/**
+ * What a run does or how it ended, without the details. A run that ended early may already have acted, so the headline then says nothing
+ * about the state of its machine.
+ */
 export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { function: name, guard, key, status } = summary;
   const { phrases, subject = subjectOf(name, key) } = traitsOf(name);
@@ -47,7 +50,7 @@ export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   if (!outcome) return guard !== undefined || status === "queued" ? `${run} is waiting` : say(0, "is running");
   if (outcome.code === "needless" && outcome.status !== "failed") return say(2, "had nothing to do");
   if (outcome.status !== "ok") return `${run} ${endings[outcome.status]}`;
-  // A recovery that has acted says how. Earlier releases also ended ok, without a result, if the machine had come back by itself.
+  // A recovery that has acted has a result. Earlier releases also ended `ok`, without a result, if the machine had come back by itself.
   const mayBeIdle = !outcome.result && isRecovery(builtinTypeOf(summary.event));
   return mayBeIdle ? `${run} has finished` : say(1, "has finished");
 }
@@ -57,7 +60,7 @@ export function sentenceOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { guard, reason, status } = summary;
   const isHeldUp = guard !== undefined || status === "asking" || status === "parked";
   const detail = status === "finished" ? endingText(outcomeOfRun(summary) ?? {}) : isHeldUp && reason;
-  // The results of a scale-up name their machines themselves, and its key says nothing.
+  // The result of a scale-up already names its machines, and the run's key adds nothing, so the headline is left out.
   if (detail && summary.function === "scale-up" && outcomeOfRun(summary)?.status === "ok") return detail;
   const headline = headlineOf(summary, traitsOf);
   return detail ? `${headline}: ${detail}` : headline;
@@ -103,9 +106,9 @@ const bareCause = (event: RunSummary["event"], site: string): RunCause =>
     ? ownCause(event, site)
     : { is: "program", by: event.source, text: `started by the event ${event.type}` };
 
-/** Runs can start each other without end. */
+/** Limits how many parent runs are followed, because a chain of runs can be endless. */
 const maxParents = 4;
-/** A cause never changes, so a list that is shown again reads no journal. */
+/** The size of the caches. A run's cause never changes, so showing a list again reads no journal. */
 const maxKept = 5000;
 
 function keep<Value>(kept: Map<string, Value>, run: string, value: Value): Value {
@@ -114,7 +117,7 @@ function keep<Value>(kept: Map<string, Value>, run: string, value: Value): Value
   return value;
 }
 
-/** Returns a function that tells a run's story. It reads the first entry of the run's journal, and those of its parents. */
+/** Returns a function that gives a run's cause and summary sentence. It reads the first journal entry of the run and of its parents. */
 export function createStories(
   { site, specs, store }: Pick<RuntimeContext, "site" | "specs" | "store">,
   runs: Pick<Runs, "get">,
@@ -130,7 +133,7 @@ export function createStories(
     const entry = first?.data as Entry | undefined;
     const own = entry?.is === "started" ? ownCause(entry.event, site) : bareCause(summary.event, site);
     const cause = await withParent(own, summary, depth, entry?.is === "started" && entry.event.lsauto === true);
-    // A run is listed a moment before its journal begins.
+    // A run is listed a moment before its journal begins, so do not cache the cause of an open run that has no journal yet.
     return entry || summary.status === "finished" ? keep(causes, summary.run, cause) : cause;
   }
 

@@ -1,9 +1,9 @@
 import type { Counts } from "#adapters/operator/port.ts";
 import type { FunctionSpec, RunStatus, RuntimeLog } from "#events";
 
-/** Counts the runs and acts of one process. Only the owner of a run writes its journal, so the counts of all workers add up. */
+/** Counts the runs and actions of one process. Only the owner of a run writes its journal, so the counts of all instances add up. */
 export interface Tally {
-  /** The same log, which also counts. */
+  /** Wraps a log, so that the runs and actions that it records are counted. */
   over(log: RuntimeLog): RuntimeLog;
   /** Includes the zeros, because Prometheus does not see the first increase of a counter that begins at 1. */
   read(specs: readonly FunctionSpec[]): Counts;
@@ -11,7 +11,6 @@ export interface Tally {
 
 const statuses: readonly RunStatus[] = ["ok", "failed", "refused", "observed", "denied", "cancelled", "superseded"];
 
-/** Creates a tally at zero. */
 export function createTally(): Tally {
   const counts = new Map<string, number>();
   const countOf = (key: string) => counts.get(key) ?? 0;

@@ -88,7 +88,7 @@ export async function explainMachine(
     attention: attention.filter(({ machines, run }) => {
       if (run !== undefined && run === member?.proposal?.run) return true;
       const about = runs.find(({ summary }) => summary.run === run);
-      // The list is a few seconds behind: what a run has asked ends with the run.
+      // The attention list lags by a few seconds, so leave out the entries of runs that have finished.
       return about ? about.summary.status !== "finished" : machines.includes(name);
     }),
     ledger,
@@ -112,8 +112,8 @@ export async function explainMachine(
     silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
     runs,
   };
-  const told = lastNotable(runs);
-  const recovery = incident && told && recoverySummary((await readJournal(runtime.store, told.summary.subject)).entries, incident);
+  const notable = lastNotable(runs);
+  const recovery = incident && notable && recoverySummary((await readJournal(runtime.store, notable.summary.subject)).entries, incident);
   const answer = answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery);
   return { ...found, answer };
 }
@@ -124,8 +124,8 @@ async function timedWakesOf(name: string, { runtime: { clock, picture } }: Fleet
 }
 
 /**
- * Unfinished runs come first: those that wait for a person, then the one that has claimed the machine, then the rest. The newest finished
- * runs follow.
+ * Unfinished runs come first: those that wait for an operator, then the run that has claimed the machine, then the rest. The newest
+ * finished runs follow.
  */
 async function runsAbout(name: string, holder: Claim | undefined, { runtime, runs }: FleetSources): Promise<Why["runs"]> {
   const rank = ({ run, status }: RunSummary) =>
@@ -134,7 +134,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
   const mine: RunSummary[] = [];
   const hooks = new Set(runtime.specs.filter(({ acts, on }) => on === runFinished && acts.length === 0).map(({ id }) => id));
   for await (const run of runs.newest(name)) {
-    // A hook follows every run, and would hide the runs that changed the machine.
+    // A function that reacts to `runFinished` runs after every run, and would crowd out the runs that changed the machine.
     if (hooks.has(run.function) && run.outcome?.status === "ok") continue;
     if (run.status === "finished" && mine.length >= recentRuns) break;
     mine.push(run);
@@ -148,7 +148,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
         const title = judged && runtime.specs.find(({ id }) => id === listed.function)?.titles?.(judged.step)?.title;
         const last = entries.at(-1);
         const outcome = last?.is === "finished" ? outcomeOfEnd(last) : undefined;
-        // The index is a moment behind the journal, and `why` is often typed right after `--wait`.
+        // The index of runs lags a moment behind the journal, and `why` is often typed right after a command with `--wait` returns.
         const summary: RunSummary = outcome ? { ...listed, status: "finished", reason: outcomeText(outcome), outcome } : listed;
         return {
           summary,
@@ -199,7 +199,7 @@ const blockedRecovery = ({ incident, readiness }: WhyFacts): string | undefined 
     ? `It cannot be recovered if it hangs: ${readiness.reason}`
     : undefined;
 
-/** A loss has an answer of its own. */
+/** Describes an unhealthy machine. A machine that is merely unresponsive is described elsewhere. */
 function sickness({ diagnosis, states }: MachineStatus): string | undefined {
   if (!diagnosis || (diagnosis.code === "silent" && states.includes("lost"))) return undefined;
   return `It is unhealthy: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "This may be temporary"}`;
@@ -226,7 +226,10 @@ const answers: Words<(found: WhyFacts) => string | undefined> = {
   "out-of-service": meantOff,
 };
 
-/** A run that only read, such as a drift check, must not hide why the machine was restarted. A late return outdates the failures before it. */
+/**
+ * A read-only run, such as a drift check, must not hide why the machine was restarted. The run for a machine's late return is notable,
+ * because it makes the earlier failures obsolete.
+ */
 const isNotable = ({ act, summary }: Why["runs"][number]): boolean =>
   act !== undefined || summary.outcome?.status !== "ok" || builtinTypeOf(summary.event) === nodeReturnedLate.type;
 
@@ -236,14 +239,14 @@ function lastNews({ incident, left, machine, now, runs, trust }: WhyFacts, recov
   const [latest] = runs;
   if (left.length > 0) return `An earlier run left cleanup pending: ${left.join("; ")}`;
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
-  // A run that ended before the loss says nothing about it.
+  // A run that ended before the machine stopped responding says nothing about this incident.
   if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
     return `It has not responded for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
   if (recovery !== undefined) return recovery;
-  const told = lastNotable(runs);
-  if (!told) return `Lightsout has no recorded activity for ${machine}`;
-  const { cause, says } = told;
-  // The result of a repair names the diagnosis that has started it.
+  const notable = lastNotable(runs);
+  if (!notable) return `Lightsout has no recorded activity for ${machine}`;
+  const { cause, says } = notable;
+  // The result of a repair already names the diagnosis that started it, so the cause is not repeated.
   const isSaid = cause?.is === "lightsout" && cause.reason !== undefined && says?.includes(cause.reason);
   return isSaid ? `${says}` : `${says} (${cause?.text})`;
 }

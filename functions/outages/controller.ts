@@ -24,14 +24,14 @@ const atOnce = 8;
 /** Limits the memory for a machine that flaps while the store is down. */
 const maxQueued = 100;
 
-/** What the leader remembers while it leads. */
+/** The state that an instance keeps while it is the leader. */
 interface Term {
   readonly since: number;
   /** The machines to record, each with its unrecorded sightings. */
   readonly due: Map<string, Sighting[]>;
   /** The machines with an open outage. */
   readonly open: Set<string>;
-  /** The watch whose Nodes were compared with the whole log. */
+  /** The start time of the watch for which `compareAll` has run. */
   comparedWatch?: number;
   confirmedAt?: number;
   /** The open runs of the machines that are not up, as text, at the last round. */
@@ -109,7 +109,7 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
     });
   }
 
-  /** Stores that the cluster was watched until now. A long pause, as of a suspended process, leaves a gap. */
+  /** Records that the cluster was watched until now. A long pause, for example while the process was suspended, leaves a gap. */
   async function confirm(current: Term): Promise<void> {
     const watchedSince = sightings.watchedSince();
     if (watchedSince === undefined) return;

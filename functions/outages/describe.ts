@@ -34,7 +34,10 @@ const maxWorkloads = 30;
 /** A machine can renew its lease for this long after the run that shut it down has ended. */
 const shutdownMs = 60_000;
 
-/** Kubernetes dates the last change of Ready, also one that Lightsout did not see. */
+/**
+ * When a sighting's state began. If it began before the watch, use the time of the Node's last Ready transition, which Kubernetes records
+ * even while Lightsout is not watching.
+ */
 function timeOf({ at, isFirst, node }: Sighting, after: number): { readonly at: number; readonly isPartial?: true } {
   if (!isFirst) return { at };
   const unnoticedMs = node?.ready === "unknown" ? (node.leaseSeconds ?? 40) * 1000 : 0;
@@ -50,7 +53,10 @@ function causeOnNode({ node }: Sighting, facts: MachineFacts, site: string): Pic
   return { planned: false, cause: node?.ready === "false" ? "not-ready" : "silent" };
 }
 
-/** Diagnoses are ordered from cause to symptom, and the earliest is kept. Two of them describe a series of outages, not this one. */
+/**
+ * Diagnosis codes are ordered from cause to symptom, and the first that applies is kept. `restarting` and `flapping` are ignored, because
+ * they describe a series of outages and not this one.
+ */
 function diagnosedCause({ bootId, cause }: OutageRecord, facts: MachineFacts): OutageCause {
   const { diagnosis, power } = statusOf(facts);
   const isBooting = facts.node?.ready !== "false" || facts.node.bootID !== bootId;
@@ -79,12 +85,12 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
       const recoveredAt = isPartial && recoveryWithoutApiAt(await runsSince(lastEnd, machine), [lastEnd, at]);
       const start = Math.min(clock.now(), Math.max(recoveredAt ?? at, lastEnd));
       const cause = facts.entry.shed ? "power-failure" : (given ?? (recoveredAt === undefined ? undefined : "silent"));
-      // An outage starts at a lease renewal, which comes before the act that caused it.
+      // An outage starts at the last lease renewal, so the action that caused it can come slightly after its start.
       const actedIn: Span = [lastEnd, start + lateMs(sighting.node ?? facts.node)];
       const why = cause
         ? { planned: false, cause }
         : (causeInRuns(await runsSince(isPartial ? lastEnd : start, machine), actedIn) ?? causeOnNode(sighting, facts, site));
-      // A fence may have removed the pods already.
+      // Fencing may have removed the pods already, so prefer the workloads that the incident recorded.
       const known = facts.incident?.bootID === bootId && facts.incident.openedAt >= start ? facts.incident : undefined;
       const pods = known?.workloads ? [] : ((await cluster.pods(machine).catch(ignoreDeviceFailure)) ?? []);
       const { suspects = [], workloads = [] } = known?.workloads ? known : workloadsOn(pods.filter((pod) => !hasEnded(pod)));
@@ -107,7 +113,7 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
       const dated = ending && timeOf(ending, start);
       const until = Math.max(start, dated?.at ?? Number.POSITIVE_INFINITY);
       const runs = await runsSince(start, machine);
-      // After Lightsout's own power cut, "off" and a new boot say nothing about the cause.
+      // If Lightsout itself has stopped or started the machine, the power state "off" and a new boot say nothing about the cause.
       const isUntouched = !runs.some((run) => hasDisrupted(run, [start, until]));
       const hasRunFailed = outage.planned && runs.some((run) => run.run === causedBy?.run && hasFailed(run, until));
       const failedAt = outage.planned && !hasRunFailed ? treatedAsFailedAt(runs, [start, until]) : undefined;
@@ -119,7 +125,8 @@ export function createDescriber({ clock, picture, site, store }: RuntimeContext,
       return {
         planned: outage.planned && !isFailed,
         failedAt: outage.failedAt ?? failedAt,
-        // Nobody is known to have wanted a shutdown that was only announced, so it keeps its cause and counts toward patterns.
+        // If the Node only announced a shutdown, nobody is known to have requested it. So the outage keeps its cause and counts toward
+        // patterns.
         cause: isFailed && cause !== "announced" ? "failed-run" : cause,
         inStorm: outage.inStorm || (await isInStorm(start, facts)) || undefined,
         podsFreedAt: outage.podsFreedAt ?? podsFreedAt(runs, outage, until),

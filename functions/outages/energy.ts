@@ -14,7 +14,7 @@ export async function readSleepSaving({ picture }: Pick<RuntimeContext, "picture
     if (off?.kind !== "asleep" || idleWatts === undefined) return undefined;
     const standby = (capacity.get(wattsKey(machine))?.value as Watts | undefined)?.standby ?? 0;
     const power = powerRecord.in(seen, machine);
-    // Someone may have powered the sleeper on.
+    // Someone may have powered the sleeping machine on.
     const onSince = power?.state === "on" ? Date.parse(power.since ?? "") : Number.NaN;
     const offUntil = Math.min(hasBooted ? until - bootMs : until, onSince > off.since ? onSince : until);
     return (Math.max(0, idleWatts - standby) * Math.max(0, offUntil - off.since)) / 3_600_000;

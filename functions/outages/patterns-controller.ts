@@ -15,7 +15,7 @@ export function outagePatternsController(
 ): Controller {
   const { clock, picture, store } = runtime;
   let problems: Problem[] | undefined;
-  /** Each owner is counted once, because that lists the pods of its namespace. */
+  /** The number of pods of each workload. It is cached, because counting lists all pods in the workload's namespace. */
   let podsByOwner = new Map<string, number>();
 
   async function countPods(counted: readonly OutageRecord[], signal: AbortSignal): Promise<Map<string, number>> {
@@ -44,7 +44,8 @@ export function outagePatternsController(
     },
     async reconcile({ signal }): Promise<number | undefined> {
       const { machines, outages } = await readOutageLog(runtime);
-      // A new outage may still turn out to be part of a storm, and has its own problem meanwhile.
+      // A new outage may still turn out to be part of a mass failure, so it is not counted yet. Meanwhile it is reported as another
+      // problem.
       const isSettled = ({ end, start }: OutageRecord): boolean => end !== undefined || clock.now() - start > settleMs;
       const all = countedOutages(outages, machines, clock.now()).filter(({ machine }) => inventory.has(machine));
       const counted = all.filter(isSettled);

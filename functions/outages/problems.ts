@@ -5,10 +5,10 @@ import { alternativesOf, type Pattern, patternDays } from "./rules/patterns.ts";
 
 /** A shared cause is listed until it has not recurred for this long. */
 const quietMs = 7 * dayMs;
-/** More repeat offenders than this are one problem. */
+/** If there are more repeat offenders than this, they are reported as a single problem. */
 const maxSingle = 3;
 
-/** A signature quotes the kernel, and problems go to chat. So no sentence contains one. */
+/** A crash signature quotes the kernel log, and problems are sent to chat. So a summary never contains the signature. */
 function summaryOf({ kind, machines, outages, subject }: Pattern): string {
   if (kind === "machine") return `${subject} had ${outages.length} unplanned outages in ${patternDays} days`;
   if (kind === "group") return `${listed(machines)} went down together ${eventsOf(outages).length} times in ${patternDays} days`;

@@ -13,7 +13,9 @@ import { type Sighting, stateOf } from "./sightings.ts";
 /** Applies a sighting to the log, and returns whether the machine has an open outage afterwards. Repeating it is safe. */
 export type Recorder = (sighting: Sighting, facts: MachineFacts) => Promise<boolean>;
 
-/** One sighting can end an earlier outage and an unseen restart. The limit keeps a fault here from blocking the process. */
+/**
+ * One sighting can end several outages: an earlier outage and an unobserved restart. The limit keeps a bug from causing an endless loop.
+ */
 const maxEnded = 4;
 
 export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "cluster">): Recorder {
@@ -28,12 +30,12 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     return (await logs.change(machineLogKey(log.machine), (now) => (now?.next === log.next ? change(now) : undefined))) ?? log;
   }
 
-  /** A sighting that is older than the record may come from a watch that lags, so the API decides. */
+  /** A sighting that is older than the record may come from a lagging watch, so it is checked against the Kubernetes API. */
   async function isOutdated({ at, state }: Sighting, recordedAt: number, machine: string): Promise<boolean> {
     return at < recordedAt && stateOf(await ports.cluster.node(machine), site) !== state;
   }
 
-  /** The log of a new machine starts when it first serves, so that its installation is not an outage. */
+  /** The log of a new machine starts when the machine is first in service, so that its installation does not count as an outage. */
   async function logOf({ at, isFirst, node, state }: Sighting, { entry, machine }: MachineFacts): Promise<MachineLog | undefined> {
     const { name, pool } = machine;
     return await logs.change(machineLogKey(name), (known) => {
@@ -59,7 +61,10 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     return stored ?? outage;
   }
 
-  /** Moves on to the next outage. If an instance dies before this, the next one finds the ended outage and does it. */
+  /**
+   * Advances the log to the next outage number. If an instance dies before this, the next leader finds the ended outage and advances the
+   * log.
+   */
   async function advance(log: MachineLog, { end = clock.now(), endBootId, machine, number }: OutageRecord): Promise<MachineLog> {
     const oldest = number > maxOutages ? (await outages.get(outageKey({ machine, number: number - maxOutages })))?.value : undefined;
     const since = Math.max(log.since, oldest?.end ?? 0);
@@ -77,12 +82,12 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     if (!offKindOf(entry) || entry.before) return amend(outage, await describer.update(outage, facts), machine.pool);
     const fields = await describer.update(outage, facts, { state: "down", at: clock.now(), node: undefined });
     const endedBy = entry.emitted || entry.asleep ? ({ kind: "lightsout" } as const) : ({ kind: "person", name: entry.by } as const);
-    // The boot belongs to this outage. Otherwise it would count again, as a restart that nobody saw.
+    // Record the current boot as part of this outage. Otherwise it would be counted again, as an unobserved restart.
     const endBootId = sighting.state === "down" ? undefined : sighting.node?.bootID;
     return amend(outage, { ...fields, endBootId, endedBy, isAbandoned: true }, machine.pool);
   }
 
-  /** Ends an off period when the machine serves, or should serve. */
+  /** Ends an off period when the machine is in service again, or should be. */
   async function followOff(log: MachineLog, sighting: Sighting, facts: MachineFacts): Promise<boolean> {
     const kind = offKindOf(facts.entry);
     const isUp = sighting.state === "up";

@@ -2,7 +2,7 @@ import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext, singleRecord } from "#events";
 import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
 
-// The log has its own bucket, because controllers scan all of `seen`.
+// The outage log has its own bucket, because controllers scan the whole bucket `seen`.
 
 /** Identifies an outage. */
 export type OutageId = Pick<OutageRecord, "machine" | "number">;

@@ -24,7 +24,7 @@ export async function readReport(sources: Sources, query: ReportQuery): Promise<
   const log = await readOutageLog(runtime);
   const now = runtime.clock.now();
   const until = Math.min(now, query.until ?? now);
-  // The report starts at the first observation. A period that ends before that stays as it was requested, all unknown.
+  // The report starts at the first observation. A period that ends before then is not changed, and all of its time is unknown.
   const first = log.coverage?.since ?? until;
   const span: Span = [first < until ? Math.max(query.since, first) : query.since, until];
   const gaps = unobservedIn(span, log.coverage, now);
@@ -59,7 +59,7 @@ export async function readReport(sources: Sources, query: ReportQuery): Promise<
   };
 }
 
-/** A large report must not delay acts. */
+/** Maps items and yields to the event loop in between, so that a large report does not delay actions. */
 async function mapPausing<Item, Result>(items: readonly Item[], convert: (item: Item) => Result): Promise<Result[]> {
   const pause = createPause();
   const results: Result[] = [];

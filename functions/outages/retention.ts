@@ -13,7 +13,7 @@ export function outageRetentionController(runtime: RuntimeContext, { inventory }
   const { clock, store, worker } = runtime;
   const logs = machineLogs(store);
   const records = outageRecords(store);
-  /** Expiry goes by the monotonic clock, so that a wall clock that jumps ahead deletes nothing. */
+  /** Expiry uses the monotonic clock, so that nothing is deleted early if the wall clock jumps ahead. */
   const monoToWall = clock.now() - clock.mono();
 
   async function endHistory({ machine, next }: MachineLog): Promise<void> {
@@ -31,7 +31,7 @@ export function outageRetentionController(runtime: RuntimeContext, { inventory }
     task: "delete old outages",
     runsOn: "leader",
     everyMs,
-    // After a reload, the previous instance with the old inventory must have stopped.
+    // After a reload, give the previous instance, which has the old inventory, time to stop.
     firstAfterMs: 60_000,
     async reconcile({ each }: Round): Promise<void> {
       const { machines, outages } = await readOutageLog(runtime);

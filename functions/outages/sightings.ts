@@ -5,14 +5,14 @@ import { lateMs } from "../recovery/rules/evidence.ts";
 /** A change of a machine's Node. `returning` is Ready, but cordoned by Lightsout or tainted out of service. */
 export interface Sighting {
   readonly state: "up" | "returning" | "down";
-  /** When the state began. A silence begins at the last lease renewal, not when Kubernetes notices it. */
+  /** When the state began. An unresponsive machine is down from its last lease renewal, not from when Kubernetes notices. */
   readonly at: number;
   readonly node: NodeView | undefined;
   /** The Node was already in this state when the watch began, at `at`. */
   readonly isFirst?: boolean;
 }
 
-/** Dates the changes of Nodes as they arrive, so that the log does not depend on when it is written. */
+/** Timestamps the changes of Nodes as they arrive, so that the times in the log do not depend on when the log is written. */
 export interface Sightings {
   see(picture: Picture): void;
   current(machine: string): Sighting;
@@ -31,7 +31,10 @@ interface Watched {
 
 /** A kubelet can renew its lease before it reports its new boot. */
 const reportsBootMs = 60_000;
-/** Kubernetes notices a silence sooner. An older lease was stuck while the kubelet kept reporting. */
+/**
+ * Kubernetes notices an unresponsive Node sooner than this. If the last lease renewal is older, the lease was stuck while the kubelet kept
+ * reporting, so the renewal does not show when the machine went down.
+ */
 const maxUnnoticedMs = 6 * 60_000;
 
 /** The state of a Node. A Node that does not exist is down. */

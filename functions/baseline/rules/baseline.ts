@@ -14,11 +14,11 @@ export interface Loss {
   /** The amount that is left; `null` if the item is gone. */
   readonly left: number | null;
   readonly since: number;
-  /** The boot in which it was first seen. */
+  /** The boot in which the loss was first seen. */
   readonly boot: string;
-  /** It has lasted too long to be a slow start. */
+  /** Set when the loss has lasted too long to be explained by a slow start. */
   readonly isConfirmed?: true;
-  /** What was left before the latest upgrade or configuration change, which therefore did not cause this much of the loss. */
+  /** The amount that was left before the latest upgrade or configuration change. That change is blamed only for a further loss. */
   readonly leftBeforeChange?: number;
 }
 
@@ -58,13 +58,13 @@ export interface Reading {
 export interface Baseline {
   readonly machine: string;
   readonly items: readonly Expected[];
-  /** Only kinds that have items. */
+  /** The kinds that could not be read. Lists only kinds that have items in this baseline. */
   readonly unread?: readonly (Unread & Pick<Loss, "since" | "boot">)[];
   /** Kinds and names of items that are not compared. */
   readonly ignored?: readonly string[];
   readonly acceptedAt?: number;
   readonly gpuSetup?: { readonly is: string; readonly changedAt?: number };
-  /** How many physical GPUs it has had at most, and how many of them are missing now. */
+  /** The highest number of physical GPUs that the machine has had, and how many of them are missing now. */
   readonly cards?: { readonly most: number; readonly missing: number } | undefined;
 }
 

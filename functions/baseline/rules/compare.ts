@@ -26,7 +26,10 @@ export function compare(stored: Baseline, reading: Reading, { learns, now }: { r
   const known = new Set(baseline.items.map(keyOf));
   const added = reading.items.filter((item) => item.amount !== 0 && !known.has(keyOf(item)) && !isIgnored(baseline, item));
 
-  /** A device that was swapped, or that a new kernel identifies differently, is no loss. The smallest that fits replaces it. */
+  /**
+   * A device that was swapped, or that a new kernel identifies differently, is not a loss. The smallest new device of the same kind that is
+   * at least as large replaces it.
+   */
   const takeReplacement = (gone: Item): Item | undefined => {
     const fitting = added.filter((item) => item.kind === gone.kind && kinds[item.kind].device && !isLess(item, gone));
     const [smallest] = fitting.sort((one, other) => (one.amount ?? 0) - (other.amount ?? 0));
@@ -47,7 +50,7 @@ export function compare(stored: Baseline, reading: Reading, { learns, now }: { r
   return withUnread({ ...baseline, items: items.slice(0, maxItems) }, reading, now);
 }
 
-/** Keeps the first error of a series, because its text may differ each time. */
+/** Records the kinds that could not be read. Keeps the first error of a series, because the error text may differ each time. */
 function withUnread({ unread: before = [], ...baseline }: Baseline, { boot, unread }: Reading, now: number): Baseline {
   const relevant = unread
     .filter(({ kind }) => baseline.items.some((item) => item.kind === kind))

@@ -36,7 +36,7 @@ export const withoutGpus = ({ cards: _, ...baseline }: Baseline): Baseline => ({
 
 const countOf = ({ items }: Pick<Baseline, "items">): number => items.find(({ kind }) => kind === "gpus")?.amount ?? 0;
 
-/** Whether the cards must be counted. That takes a request, so a steady machine is spared. */
+/** Whether the physical cards must be counted. Counting takes a request to Talos, so it is skipped while nothing has changed. */
 export const areCardsInDoubt = (baseline: Baseline, { gpus }: NodeView): boolean =>
   gpus.capacity > 0 && (baseline.cards?.missing !== 0 || gpus.allocatable !== countOf(baseline));
 
@@ -48,20 +48,20 @@ function isResliced(baseline: Baseline, reading: Reading): boolean {
 
 function withCards(baseline: Baseline, { cards }: Reading): Baseline {
   if (!cards) return baseline;
-  // Only NVIDIA's cards are counted, so the declared ones may be of another make.
+  // Only NVIDIA cards are counted. If none is found, the declared GPUs may be of another make, so they do not count as missing.
   const most = Math.max(baseline.cards?.most ?? 0, cards.present, cards.present > 0 ? cards.declared : 0);
   return { ...baseline, cards: { most, missing: most - cards.present } };
 }
 
 /** Forgets the GPUs if an operator has changed how they are offered. */
 export function withGpuSetup(baseline: Baseline, reading: Reading, now: number): Baseline {
-  const { gpuSetup: is, hasMovedToDra } = reading;
-  if (!baseline.gpuSetup) return withCards({ ...baseline, gpuSetup: { is } }, reading);
-  const isSame = baseline.gpuSetup.is === is && !hasMovedToDra && !isResliced(baseline, reading);
-  // If the count has dropped before the cards were ever counted, one may be gone already.
+  const { gpuSetup: setup, hasMovedToDra } = reading;
+  if (!baseline.gpuSetup) return withCards({ ...baseline, gpuSetup: { is: setup } }, reading);
+  const isSame = baseline.gpuSetup.is === setup && !hasMovedToDra && !isResliced(baseline, reading);
+  // If the number of GPUs dropped before the cards were ever counted, a card may already be missing, so do not record this count.
   const isComparable = baseline.cards !== undefined || countOf(reading) >= countOf(baseline);
   if (isSame) return isComparable ? withCards(baseline, reading) : baseline;
-  return { ...withoutGpus(baseline), gpuSetup: { is, changedAt: now } };
+  return { ...withoutGpus(baseline), gpuSetup: { is: setup, changedAt: now } };
 }
 
 export const areGpusSettled = ({ gpuSetup: setup }: Baseline, now: number): boolean =>

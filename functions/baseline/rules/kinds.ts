@@ -6,7 +6,7 @@ interface KindRules {
   /** Set for devices, which can be replaced: the noun, and the state of one that does not work. */
   readonly device?: { readonly noun: string; readonly failed: string };
   readonly format?: (amount: number) => string;
-  /** How much less than this amount is still no loss. */
+  /** How far a reading may fall below this amount without counting as a loss. */
   readonly tolerance?: (amount: number) => number;
 }
 
@@ -17,9 +17,9 @@ const speed = (megabits: number): string => (megabits < 1000 ? `${megabits} Mbit
 /** How each kind is compared and described. */
 export const kinds: Readonly<Record<BaselineKind, KindRules>> = {
   gpus: { plural: "GPUs" },
-  // Only bytes reach millions, and those vary a little.
+  // Only resources that are measured in bytes reach millions, and those vary a little.
   resources: { plural: "extended resources", tolerance: (amount) => (amount > 1e6 ? amount / 100 : 0) },
-  // Kernels and firmware reserve different amounts. One module of 96 is still more than 1 %.
+  // Kernels and firmware reserve different amounts. Losing one of 96 memory modules still exceeds the tolerance of 1 %.
   memory: { plural: "memory", format: gibibytes, tolerance: (bytes) => Math.max(gibibyte / 2, bytes / 100) },
   cores: { plural: "cores" },
   disks: {

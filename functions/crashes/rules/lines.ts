@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from "node:util";
 
 export const maxLineLength = 500;
 
-/** A machine's line as text that is safe to print. */
+/** Turns a line of a machine's output into text that is safe to print. */
 export const plainLine = (line: string): string =>
   stripVTControlCharacters(line)
     .replace(/[\p{Cc}\p{Bidi_Control}]+/gu, " ")

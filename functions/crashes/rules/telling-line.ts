@@ -1,11 +1,12 @@
-// Finds the line of a kernel log that best explains a crash. The result is only shown and counted: a workload can print such text.
+// Finds the line of a kernel log that best explains a crash. The result is only shown and counted, never acted on, because a workload can
+// print such text too.
 
 /** A line that explains a crash. */
 export interface TellingLine {
   readonly line: string;
-  /** Without addresses and counters, so it is the same on every machine. */
+  /** The line without addresses and counters, so that the same crash has the same signature on every machine. */
   readonly signature: string;
-  /** Lower explains more. */
+  /** The lower the rank, the better the line explains the crash. */
   readonly rank: number;
 }
 
@@ -29,12 +30,15 @@ const warnings: readonly RegExp[] = [
 
 const patterns: readonly RegExp[] = [...fatal, ...warnings];
 
-/** The rank of a line that no pattern knows. */
+/** The rank of a line that matches no pattern. */
 export const lowestRank: number = patterns.length;
 
 export const isFatal = (line: string): boolean => fatal.some((pattern) => pattern.test(line));
 
-/** The first line of the best rank. It begins at the match, so a viewer sees nothing that a console printed before. */
+/**
+ * Returns the first line with the best rank. The text starts at the match, so that a viewer does not see what the console printed earlier
+ * on that line.
+ */
 export function findTellingLine(lines: readonly string[]): TellingLine | undefined {
   for (const [rank, pattern] of patterns.entries()) {
     const index = lines.findIndex((line) => pattern.test(line));
@@ -47,13 +51,16 @@ export function findTellingLine(lines: readonly string[]): TellingLine | undefin
   return undefined;
 }
 
-/** Two null pointers are the same crash only in the same function. x86 names it after RIP, and Arm after pc. */
+/**
+ * Names the function that crashed, because two null pointer dereferences are the same crash only if they are in the same function. x86
+ * prints the function after `RIP`, and Arm after `pc`.
+ */
 function faultingFunction(trace: readonly string[]): string {
   const [, name, module = ""] = /(?:RIP: 0010:|pc : )([\w.]+)\+\S+( \[\w+\])?/.exec(trace.join("\n")) ?? [];
   return name === undefined ? "" : ` in ${name}${module}`;
 }
 
-/** Replaces addresses and counters. The number of an Xid is its meaning, so that stays. */
+/** Replaces addresses and counters with `#`. The number of an NVIDIA Xid identifies the kind of error, so that number is kept. */
 export function signatureOf(line: string): string {
   const xid = /^NVRM: Xid \([^)]*\): (\d+)/.exec(line);
   return xid ? `NVRM: Xid ${xid[1]}` : line.replace(/\b(0x[\da-f]+|[\da-f]{8,}|[a-f]*\d[\da-f]*)\b|\d+/gi, "#");

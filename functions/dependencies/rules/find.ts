@@ -47,13 +47,13 @@ export interface Dependency {
 /** Kubernetes forwards these ports of every Node to a pod on any Node. */
 const isNodePort = (port = 0): boolean => port >= 30_000 && port <= 32_767;
 
-/** Each host has these addresses for itself, so they identify none. */
+/** Every host has these loopback addresses, so they do not identify a machine. */
 const ownAddresses = ["127.0.0.1", "::1"];
 
-/** An IPv6 address has several spellings, and a URL has only one. */
+/** An IPv6 address has several spellings. Parsing it as part of a URL normalises it. */
 const canonical = (address: string): string => (address.includes(":") && URL.parse(`http://[${address}]`)?.hostname) || address;
 
-/** Later entries win: a load balancer may use the addresses of Nodes. */
+/** Maps each address to its location. Later entries win, because a load balancer may use the addresses of Nodes. */
 function indexLocations({ machines, nodes, services, virtual }: ClusterAddresses): Map<string, Location> {
   const index = new Map<string, Location>();
   const add = (addresses: readonly string[], location: Location): void => {
@@ -87,7 +87,7 @@ export function findDependencies(
   const locate = ({ host, port, role }: Endpoint): Location | undefined => {
     const all = addressesOf(host).map((address) => index.get(canonical(address)));
     const found = all.find((location) => location !== undefined);
-    // The API always runs in the cluster. That matters only if every address of it leads to the same machine.
+    // The API always runs in the cluster. That is a problem only if all its addresses lead to the same machine.
     if (role === "api")
       return !isNodePort(port) && all.every((location) => location?.machine !== undefined && location.machine === found?.machine)
         ? found

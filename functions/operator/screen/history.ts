@@ -5,13 +5,13 @@ import { drawOf, viewCapacity } from "../capacity.ts";
 
 /** How often a sample is taken. */
 export const everyMs = 5 * 60_000;
-/** Every worker holds these records in memory, so a larger fleet keeps only its sums. */
+/** Every Lightsout instance holds these records in memory, so a fleet with more machines than this keeps only the site's totals. */
 const maxMachines = 100;
 const maxDays = 31;
 const siteKey = "history";
 const keyOf = (machine: string) => `${siteKey}.${encodeToken(machine)}`;
 
-/** `at` is the time of the last sample, and `kWh` all that sleep had saved by then. */
+/** `at` is the time of the last sample, and `kWh` is the total energy that sleeping machines had saved by then. */
 type Kept = SiteHistory & { readonly at: number; readonly kWh: number };
 
 /**
@@ -25,7 +25,7 @@ export function withSample(series: Series | undefined, value: number | undefined
   return all.filter((_, index) => (all[index + 1]?.[0] ?? now) > now - dayMs);
 }
 
-/** Notes watts and savings every five minutes, from memory. Of several workers, the first one does. */
+/** Samples the power draw and savings every five minutes, from memory. With several instances, the first to write takes the sample. */
 export function historyController(
   runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">,
   ports: Pick<Ports, "capacity" | "cluster" | "inventory" | "policy" | "scheduling" | "supplies">,
@@ -87,7 +87,7 @@ async function sampleMachines(
 /** The samples of the whole site. */
 export async function siteHistory({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<SiteHistory> {
   const kept = (await picture.records<Kept>("capacity")).get(siteKey)?.value;
-  // Sampling ends when `watts` is removed from the configuration. The last value must not count for ever.
+  // Sampling ends when `watts` is removed from the configuration. The last value must not be shown as current after that.
   const { awake = [], saved = [], watts = [] } = kept && clock.now() - kept.at < 3 * everyMs ? kept : {};
   return { awake, saved, watts };
 }

@@ -20,7 +20,7 @@ export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (
 const resultOf = (journal: readonly Entry[], step: string) =>
   journal.filter((entry) => entry.is === "done").findLast((entry) => entry.step === step);
 
-/** The open question of a run, if it has one. */
+/** The open approval request of a run, if it has one. */
 export function cardOf(
   { function: name, key, run }: RunSummary,
   journal: readonly Entry[],
@@ -37,7 +37,7 @@ export function cardOf(
   return {
     ...{ id: nonce, run, step, digest, ask, from, except, at, until, because },
     machine: member?.name,
-    // A question from an older version does not say whether it wipes.
+    // An approval request from an older version does not say whether it wipes a disk, so assume that it does.
     mustType: wipes === false ? undefined : (member?.name ?? site),
     usualMs: drill && spec?.recovery && !isRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
     evidence: [...orderIn(journal), ...findingsOf(journal)],
@@ -63,7 +63,7 @@ function line(source: string, parts: unknown, at = 0, between = ", "): Evidence[
   return says === "" ? [] : [{ source, says, at }];
 }
 
-/** Who ordered a run and why, or what Kubernetes said of a lost machine. */
+/** Who requested a run and why, or what Kubernetes reported about an unresponsive machine. */
 function orderIn([started]: readonly Entry[]): Evidence[] {
   if (started?.is !== "started") return [];
   const { openedAt, reason } = fieldsOf(started.event.data);

@@ -33,7 +33,7 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
     startedAt: Date.parse(startedAt),
     updatedAt: Date.parse(updatedAt),
   };
-  // Every page says who has frozen everything, and why.
+  // Every dashboard page already shows who set the freeze and why, so the reason is not repeated here.
   if (status !== "finished")
     return { ...about, open: true, status, reason: guard === "freeze" ? "for the end of the freeze" : reason, nextWake: timeOf(nextWake) };
   const outcome = outcomeOfRun(summary) ?? { status: "failed" };
@@ -41,10 +41,10 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
   return { ...about, open: false, status: ended, reason: detail };
 }
 
-/** A cause costs one read of the store, and a rollout or a storm can open thousands of runs. */
+/** Looking up a run's cause takes one read of the store, and a rollout or a mass failure can start thousands of runs. */
 const maxCauses = 100;
 
-/** These runs as lists show them, the first ones with their causes. */
+/** Formats runs for a list. Only the first `maxCauses` runs get their cause. */
 export const linesOf = (
   runs: readonly RunSummary[],
   { rollout, story }: Pick<OperatorApi, "rollout" | "story">,
@@ -61,7 +61,7 @@ export const linesOf = (
     }),
   );
 
-/** A rollout has several steps for each machine. */
+/** Limits the steps that are shown, because a rollout has several steps for each machine. */
 const maxSteps = 300;
 
 /** A run's journal, step by step. */
@@ -87,7 +87,7 @@ function decisionOf({ approved, at, digest, who }: Extract<Entry, { is: "decided
 type OfStep = Titled<Extract<Entry, { step: string }>>;
 type Group = { readonly name: string; readonly from: number; readonly entries: OfStep[]; clears?: boolean };
 
-/** Joins the entries that follow each other in one step. */
+/** Groups consecutive journal entries of the same step into one line. */
 function stepsOf(journal: readonly Entry[]): StepLine[] {
   const groups: Group[] = [];
   for (const [index, entry] of journal.entries()) {
@@ -187,7 +187,7 @@ function readyText(result: unknown): string {
   return gpus ? `Ready, with ${counted(Number(gpus), "GPU")}` : "Ready";
 }
 
-/** The codes with which steps end. */
+/** The display text for the codes that steps return. */
 const results = new Map(Object.entries({ ours: "schedulable", theirs: "someone else’s cordon stays", already: "already done" }));
 
 function brief(result: unknown): string {

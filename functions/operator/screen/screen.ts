@@ -19,7 +19,7 @@ function untilChanged({ clock, picture }: Pick<RuntimeContext, "clock" | "pictur
   };
 }
 
-/** Creates what the dashboard reads. It does nothing until it is asked. */
+/** Creates the API that the dashboard reads. It does no work until it is called. */
 export function createScreen(sources: ScreenSources): ScreenApi {
   const { operator, ports, runs, runtime } = sources;
   const { clock, site, store } = runtime;
@@ -60,7 +60,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       let left = 2000;
       for await (const run of runs.newest()) {
         if (run.status !== "finished") continue;
-        // Otherwise a search would confirm guesses of a hidden value.
+        // Search the redacted text. Otherwise a viewer could confirm a guess of a hidden value by searching for it.
         const text = `${run.run} ${run.function} ${run.key} ${redactDifferences(run.reason, "viewer")}`.toLowerCase();
         if (wanted.every((word) => text.includes(word))) found.push(run);
         left -= 1;

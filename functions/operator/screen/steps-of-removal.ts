@@ -5,7 +5,10 @@ import { hasOnlyOutlets } from "../../rules/mains.ts";
 import { titleOf } from "../../titles/mod.ts";
 import { fieldsOf } from "./question.ts";
 
-/** What a removal has yet to do, by the plan of its last question. Before that, the machine is assumed to serve. */
+/**
+ * The remaining steps of a removal, according to the plan in its last approval request. Until there is such a request, the machine is
+ * assumed to be in service.
+ */
 export function stepsOfRemoval(
   journal: readonly Entry[],
   machine: Machine | undefined,

@@ -29,7 +29,7 @@ import { checksDue, checksToCome } from "./steps-of-checks.ts";
 import { stepsOfRemoval } from "./steps-of-removal.ts";
 import { stepsOfRepair } from "./steps-of-repair.ts";
 
-/** What each act does, in the order in which runbooks do them. */
+/** The description of each action, in the order in which runbooks perform them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {
   "service-restart": "Restart a service",
   cordon: titleOf("cordon"),
@@ -61,10 +61,10 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
 const offVerbs: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "mains-off"];
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
-/** The functions that wake a sleeper before their own work. */
+/** The functions that wake a sleeping machine before they do their own work. */
 const wakeFirst: readonly RunbookId[] = ["drill", "upgrade", "component-upgrade", "config-apply"];
 
-/** What is needed to tell what a run will do. */
+/** The sources needed to predict what a run will do. */
 export interface PlanSources {
   readonly runtime: Pick<RuntimeContext, "specs">;
   readonly ports: Pick<Ports, "cluster" | "inventory" | "netboot" | "talos">;
@@ -79,7 +79,7 @@ type NamedStep = StepToCome & { readonly verb?: string };
 interface Run {
   readonly id: RunbookId;
   readonly spec: FunctionSpec;
-  /** Without the steps of a wake that came first. */
+  /** The run's journal, without the steps that first woke the machine. */
   readonly journal: readonly Entry[];
   readonly member: Planned | undefined;
   readonly bootsImage: boolean;
@@ -97,7 +97,7 @@ const act = (what: string, verb?: string): NamedStep => ({ is: "act", what, ...(
 const look = (what: string): StepToCome => ({ is: "look", what });
 const uncordon = titleOf("uncordon");
 
-/** What the functions for many machines start runs for. Their plans name the machines. */
+/** The steps of the functions that start child runs for many machines. The plans of these functions name the machines. */
 const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
   rollout: [act("Upgrade each machine, canaries first"), look("Wait until each is Ready; stop at the first failure")],
   "config-rollout": [
@@ -136,18 +136,18 @@ const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
   ],
 };
 
-/** Each image, the settings and the drill repeat some of these, so all stay listed. */
+/** Each firmware image, the BIOS settings and the drill repeat some of these actions, so all of them stay listed throughout the run. */
 const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bios", "os-shutdown", "power-on", "os-reboot"] as const).map(
   (verb) => act(`${actWords[verb]}, if needed`),
 );
 
-/** The functions that bring a machine into service which another run has cordoned, or which is new. */
+/** The functions that bring a machine into service that is new, or that another run has cordoned. */
 const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install", "control-plane-lost"];
 
-/** The acts that a run of this function can still do, with the checks between them. */
+/** The actions that a run of this function can still perform, with the checks between them. */
 export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ verb: _, ...step }) => step);
 
-/** Only the acts among those steps, for a plan in one line. None for a site's own function, whose order of acts is unknown. */
+/** Only the actions of `stepsToCome`, for a one-line plan. Empty for a site's own function, whose order of actions is unknown. */
 export function actsToCome(...[name, journal, member, sources]: Parameters<typeof stepsOf>): NamedStep[] {
   const isBuiltin = sources.runtime.specs.some((spec) => spec.id === name && sources.isBuiltin(spec));
   return isBuiltin ? stepsOf(name, journal, member, sources).filter(({ is }) => is === "act") : [];
@@ -158,7 +158,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   const spec = sources.runtime.specs.find(({ id }) => id === name);
   if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
   const id = traitsOf(spec).runbook;
-  // A site's own function may do each of its acts at any time, and more than once.
+  // A site's own function may perform each of its actions at any time, and more than once.
   if (!id || !sources.isBuiltin(spec))
     return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const bootsImage = member !== undefined && spec.acts.includes("os-reset") && bootsFromImage(member.name, sources.ports);
@@ -209,7 +209,7 @@ function ofSeveral({ id, journal }: Run): StepToCome[] {
   );
 }
 
-/** A change with a reboot copies etcd first if the cluster is away without the machine. */
+/** A change that reboots the machine takes an etcd snapshot first, if etcd would be down during that reboot. */
 function snapshotOf({ id, journal, member, order }: Run, { ports }: PlanSources): StepToCome[] {
   const reboots = id === "upgrade" || id === "firmware-update" || (id === "config-apply" && order.reboot === true);
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
@@ -218,7 +218,7 @@ function snapshotOf({ id, journal, member, order }: Run, { ports }: PlanSources)
 }
 
 function ofConfiguration(run: Run): StepToCome[] {
-  // A trial is followed by a second change, which makes it permanent.
+  // The configuration is first applied on trial. A second step then makes it permanent.
   const isStored = run.journal.some((entry) => entry.is === "outcome" && entry.step === storeStep);
   const change = isStored ? [] : [act(actWords["apply-config"])];
   if (!run.order.reboot) return [...change, ...checksToCome(checksDue(run.member?.machine, "after"))[1]];
@@ -231,7 +231,7 @@ function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boo
   try {
     return netboot.way(machine).by === "media";
   } catch {
-    // Its configuration is missing or wrong, which the run itself reports.
+    // The machine's network boot configuration is missing or wrong. The run itself reports that.
     return false;
   }
 }
@@ -245,7 +245,10 @@ function outOfService({ id, journal, order, spec }: Run): StepToCome[] {
   ];
 }
 
-/** Only a machine that boots from an image wipes itself. Any other is wiped by what it loads from the network. */
+/**
+ * The actions in the order of this run. A machine that boots from virtual media wipes its own disk before it restarts. Any other machine is
+ * wiped later, by the system that it boots from the network.
+ */
 function inOrder({ bootsImage }: Run): ActVerb[] {
   const all = Object.keys(actWords) as ActVerb[];
   return bootsImage ? all : all.flatMap((verb) => (verb === "os-reset" ? [] : verb === "configure" ? (["os-reset", verb] as const) : verb));
@@ -255,7 +258,8 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   const { id, order, spec } = run;
   const leftOut = ["cordon", ...needlessActs(run), ...needlessWays(run), ...pastActs(run)];
   const verbs = inOrder(run).filter((verb) => spec.acts.includes(verb) && isWanted(verb) && !leftOut.includes(verb));
-  // A machine may start by itself when its mains return, and a cut of outlets frees its storage only if a drill has verified them.
+  // These actions may be skipped. A machine may start by itself when its outlets are turned on, and turning the outlets off releases its
+  // pods and volumes only if a drill has verified them.
   const unsure = [
     ...optional,
     ...(verbs.includes("mains-on") ? ["power-on", "taint-out-of-service"] : []),
@@ -281,7 +285,7 @@ function ofUpgrade(run: Run): StepToCome[] {
   return orCycle(run, [...jobs, ...actsOf(run, (verb) => verb !== "force-off" && verb !== "power-on")]);
 }
 
-/** Acts that end with a reboot. The power is cut only after that, if it hangs. */
+/** Takes actions that end with a reboot, and adds the power cycle that follows only if the reboot hangs. */
 function orCycle({ journal, member, order }: Run, acts: StepToCome[]): StepToCome[] {
   if (journal.some((entry) => "step" in entry && entry.step.startsWith(hungPrefix)))
     return (["force-off", "power-on"] as const).flatMap((verb) => (hasActed(journal, verb) ? [] : act(actWords[verb])));
@@ -304,7 +308,7 @@ const levelWords: Readonly<Record<RestartLevel, string>> = {
   mains: "Power-cycle the outlets, after approval",
 };
 
-/** A repair tries only the restarts that its fault needs, and stops at the first that helps. */
+/** The remaining steps of a GPU repair. It tries only the restarts that the fault calls for, and stops at the first that helps. */
 function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
   const { journal, member, spec } = run;
   const { gpuFaults, gpus = 0 } = member?.machine ?? {};
@@ -341,7 +345,7 @@ function lastSteps(run: Run): StepToCome[] {
   if (!returns || id === "restart-bmc") return [];
   const ready = journal.some(sawReady) ? [] : [look(`Wait until Ready${gpus}`)];
   const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon, "uncordon")];
-  // A kubelet asks for its certificate only when it has joined.
+  // A kubelet requests its serving certificate only after it has joined the cluster.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
   if (id === "wake") return [...ready, ...back, ...certificate];
   const occasion = traitsOf(spec).checks;
@@ -350,16 +354,16 @@ function lastSteps(run: Run): StepToCome[] {
   return [...ready, ...certificate, ...takesPods, ...jobs, ...back, ...conditions];
 }
 
-/** The acts that this order and this machine rule out. */
+/** The actions that the request or the machine rules out. */
 function needlessActs({ id, journal, member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
   if (member && id === "rebuild" && !hasBmcThatCuts(member.machine)) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
-  // A revival has tried the restart before it asks.
+  // `revive` has already tried to restart the BMC before it asks for approval.
   if (id === "revive") needless.push("reset-controller");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
-  // Only a lost machine that still answers has its power button pressed before the cut.
+  // The power button is pressed before a forced power-off only if the unresponsive machine still answers a probe.
   const probed = probeIn(journal);
   if (probed && !fieldsOf(probed.result).isReachable) needless.push("power-off");
   if (order.hard === false) needless.push("force-off");
@@ -369,7 +373,7 @@ function needlessActs({ id, journal, member, order, spec }: Run): ActVerb[] {
   return needless;
 }
 
-/** The acts on outlets that the run will not do, and the acts of the BMC that the outlets replace. */
+/** The outlet actions that the run will not perform, and the BMC actions that the outlets replace. */
 function needlessWays({ id, journal, member, order, spec }: Run): ActVerb[] {
   if (!member?.machine.mains) return ["mains-off", "mains-on"];
   const { machine, power } = member;
@@ -382,10 +386,10 @@ function needlessWays({ id, journal, member, order, spec }: Run): ActVerb[] {
   return ["force-off", ...(id === "drill" ? [] : (["power-off"] as const)), ...(spec.aim === "off" ? (["mains-on"] as const) : [])];
 }
 
-/** The acts that the run has done or passed. */
+/** The actions that the run has already performed or skipped. */
 function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
   const past = acts.filter((verb) => hasActed(journal, verb));
-  // An installation may start a machine to read its disks, and switch it again later.
+  // An installation may power a machine on to read its disks, and power it off and on again later.
   if (acts.includes("configure") && !past.includes("configure")) return [];
   if (journal.some(wentOff) || past.includes("force-off") || past.includes("mains-off")) past.push("os-shutdown", "power-off", "force-off");
   if (past.includes("power-on") || past.includes("mains-on")) past.push(...offVerbs, "taint-out-of-service", "boot-once", "os-reset");

@@ -11,7 +11,7 @@ import type { VersionsOf } from "../machine-versions.ts";
 /** Reads a time in ISO 8601, if there is one. */
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);
 
-/** A machine as lists and maps show it. It holds no age, so it changes only when the machine does. */
+/** A machine as lists and maps show it. A tile has timestamps and no elapsed times, so it changes only when the machine does. */
 export function tileOf(
   facts: MachineFacts,
   member: Member,
@@ -67,7 +67,7 @@ const ordered =
   (state: Tile["state"], says: string) =>
   ({ entry }: MachineFacts): State => ({ state, says, why: `${personText(entry.by)}: ${entry.why}`, since: timeOf(entry.since) });
 
-/** How the machine itself is, whatever is done about it. */
+/** The wording for the machine's own condition, regardless of any run, hold or quarantine. */
 const conditions: Wording = {
   asleep: ordered("asleep", "Asleep"),
   "asleep-but-on": ordered("asleep", "Asleep, but on"),
@@ -106,7 +106,7 @@ const words: Wording = {
   held: (facts, status) => {
     const { says, state } = stateIn(conditions, facts, status);
     const trouble = isLost(status) ? "Lost" : state === "fault" ? says : undefined;
-    // Without tokens, everybody is called “local”.
+    // Without tokens, every operator is named “local”, so that name is not shown.
     return { state: "held", says: facts.hold?.by === "local" ? "Held" : `Held by ${facts.hold?.by}`, why: facts.hold?.reason, trouble };
   },
   recovering: atWork,

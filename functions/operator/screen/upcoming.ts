@@ -5,7 +5,7 @@ import { dayMs } from "#events";
 
 const maxRows = 40;
 
-/** What happens by itself within a day, the soonest first. */
+/** What will happen automatically within a day, soonest first. */
 export function upcoming(now: number, holds: readonly Hold[], capacity: Board["capacity"], scheduled: readonly Upcoming[]): Upcoming[] {
   const at = (time: string | undefined, rest: Omit<Upcoming, "at">) => (time ? [{ at: Date.parse(time), ...rest }] : []);
   return [
@@ -32,7 +32,7 @@ const ranks: readonly CapacityRow["state"][] = ["waking", "leaving", "returning"
 const rankOf = ({ next, sleepsAt, state, wakesAt }: CapacityRow) =>
   ranks.indexOf(sleepsAt || wakesAt || next === "next to wake" ? "returning" : state);
 
-/** The capacity with the machines that change soonest, so that its size does not grow with the fleet. */
+/** Limits the capacity view to the machines that change soonest, so that the board's size does not grow with the fleet. */
 export const capacityForBoard = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
   ...rest,
   causes: causes.slice(0, maxRows),

@@ -74,7 +74,7 @@ export async function machineHistory(
   };
 }
 
-/** Lightsout's own events carry no time. */
+/** Lightsout's own events have no `time`, so the time at which they were received is used. */
 const timeOf = ({ event, received }: StoredEvent): number => (event.time ? Date.parse(event.time) : received);
 
 const point = (at: string | undefined, yes: boolean | null): Series => (at ? [[Date.parse(at), yes === null ? null : Number(yes)]] : []);
@@ -85,11 +85,14 @@ const changesOf = (points: Series): Series =>
     .filter(([, value], index, all) => value !== (all[index - 1]?.[1] ?? null))
     .slice(-maxPoints);
 
-/** A sample shows a change up to five minutes late, and then counts for as long. So it is left out where the exact time is known. */
+/**
+ * Merges samples with exact times. A sample shows a change up to five minutes late, and its value then applies for another five minutes. So
+ * a sample is dropped if an exact time is known shortly before it.
+ */
 const withSamples = (samples: Series = [], exact: Series): Series =>
   changesOf([...samples.filter(([at, value]) => value === null || !exact.some(([time]) => time <= at && at - time < everyMs)), ...exact]);
 
-/** The series with “no” during these spans. */
+/** Returns the series with its value set to 0 during these spans. */
 const except = (series: Series, spans: readonly Span[]): Series =>
   changesOf(
     [...series.map(([at]) => at), ...spans.flat().filter(Number.isFinite)].map((at) => [
@@ -98,14 +101,17 @@ const except = (series: Series, spans: readonly Span[]): Series =>
     ]),
   );
 
-/** The acts that took effect, each with the times at which it was sent and seen done. */
+/** The actions that took effect, each with the times at which it was sent and confirmed. */
 const actsIn = (journal: readonly Entry[]) =>
   journal.flatMap((entry) => {
     const outcome = entry.is === "intent" ? outcomeOf(journal, entry) : undefined;
     return entry.is === "intent" && outcome?.result === "done" ? { verb: entry.verb, sent: entry.at, done: outcome.at } : [];
   });
 
-/** A machine need not start when its mains return, so that counts only if the run has seen it serve and not switched it on itself. */
+/**
+ * When a run powered the machine on and off. A machine may stay off when its outlets are turned on, so that action counts as a start only
+ * if the run saw the Node Ready and sent no `power-on`.
+ */
 function switchesIn(journal: readonly Entry[]): Series {
   const acts = actsIn(journal);
   const starting: ActVerb = acts.some(({ verb }) => verb === "power-on") || !journal.some(sawReady) ? "power-on" : "mains-on";
@@ -114,7 +120,7 @@ function switchesIn(journal: readonly Entry[]): Series {
 
 const restarting: readonly ActVerb[] = ["power-on", "os-reboot", "os-reset", "reset", "rollback"];
 
-/** From each act that stops or starts the machine until it is back, or the run has ended. */
+/** The spans from each action that stops or starts the machine until the machine is back or the run has ended. */
 function restartsIn(journal: readonly Entry[], returns: readonly number[]): Span[] {
   const end = journal.find(({ is }) => is === "finished")?.at ?? Infinity;
   return actsIn(journal)

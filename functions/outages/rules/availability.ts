@@ -26,7 +26,7 @@ const spanOf = ({ end = Number.POSITIVE_INFINITY, start }: OutageRecord): Span =
 export const loggedSpan = ({ log }: MachineHistory, { span }: Period): Span =>
   clip([log?.since ?? span[1], log?.removedAt ?? span[1]], span);
 
-/** A machine that was down before and after a gap this short was down during it. */
+/** If a machine was down before and after a gap in observation of at most this length, it counts as down during the gap. */
 const bridgedMs = 15 * 60_000;
 
 /** The downtime of an outage within a part of the period. */
@@ -44,7 +44,7 @@ function summarise(values: readonly number[]): DurationSummary | undefined {
   return { count: length, medianMs, maxMs: sorted[length - 1] ?? 0 };
 }
 
-/** Adds up the histories of some machines. Each moment of a machine is in exactly one of the six times. */
+/** Adds up the histories of some machines. Each moment counts as exactly one of: up, unplanned, planned, asleep, off or unknown. */
 export function availabilityOf(histories: readonly MachineHistory[], period: Period): Availability {
   const { observedMs, span } = period;
   const times = { unplannedMs: 0, plannedMs: 0, asleepMs: 0, offMs: 0 };

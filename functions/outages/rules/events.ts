@@ -1,7 +1,7 @@
-// Simultaneous outages are one event.
+// Groups simultaneous outages. In this file, an "event" is such a group, not a message on the event bus.
 import type { OutageRecord } from "./outage.ts";
 
-/** Outages that start within this time of the first belong to its event. */
+/** Outages that start within this time of an event's first outage belong to that event. */
 const togetherMs = 60_000;
 
 export const machinesOf = (outages: readonly OutageRecord[]): string[] => [...new Set(outages.map(({ machine }) => machine))];
@@ -17,7 +17,7 @@ export function eventsOf(outages: readonly OutageRecord[]): OutageRecord[][] {
   return events;
 }
 
-/** Events that hit about the same machines. `size` is the number of machines in the first. */
+/** Events that affected roughly the same machines. `size` is the number of machines in the first event. */
 type Series = { readonly size: number; readonly events: OutageRecord[][] };
 
 /** The outages of each group of machines that has failed together more than once. */
@@ -31,7 +31,7 @@ export function failingTogether(outages: readonly OutageRecord[]): OutageRecord[
       machines.flatMap((machine) => seriesOf.get(machine) ?? []),
       (series) => series,
     );
-    // Half of the larger event must be shared, because an outage of the whole site overlaps with every other.
+    // The events must share at least half of the larger event's machines, because an outage of the whole site overlaps with every event.
     const [match] = [...overlaps]
       .filter(([{ size }, { length }]) => length >= Math.max(2, size / 2, machines.length / 2))
       .sort(([, a], [, b]) => b.length - a.length);

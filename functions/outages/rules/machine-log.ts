@@ -10,7 +10,10 @@ const maxOffPeriods = 2000;
 const newVersionMs = 7 * dayMs;
 const parts = ["os", "kubelet"] as const;
 
-/** Why a machine need not serve. Its boot afterwards belongs to that period; a power failure and a failed wake do not. */
+/**
+ * Why a machine is not expected to be in service, if that is so. The boot that follows belongs to the same off period. A shutdown on
+ * battery and a failed wake are outages, not off periods.
+ */
 export function offKindOf(entry: LedgerEntry): OffKind | undefined {
   if (entry.shed) return undefined;
   if (isAsleep(entry)) return entry.quarantine ? undefined : "asleep";

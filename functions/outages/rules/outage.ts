@@ -9,7 +9,7 @@ export const retentionMs = 90 * dayMs;
 /** A period of time. */
 export type Span = readonly [from: number, to: number];
 
-/** From a machine's last sign of life until its Node is Ready, and Lightsout has removed its cordon. */
+/** An outage lasts from a machine's last sign of life until its Node is Ready and Lightsout has removed its own cordon. */
 export interface OutageRecord {
   readonly machine: string;
   /** Counts the outages of the machine, from 1. */
@@ -19,15 +19,15 @@ export interface OutageRecord {
   /** Absent while the outage is open. */
   readonly end?: number | undefined;
   readonly planned: boolean;
-  /** It began as planned work, and has been unplanned since this time. */
+  /** Set if the outage began as planned work: the time since which it counts as unplanned. */
   readonly failedAt?: number | undefined;
   readonly cause: OutageCause;
   /** The run that took the machine down. */
   readonly causedBy?: { readonly run: string; readonly function: string } | undefined;
   readonly endedBy?: OutageEnder | undefined;
-  /** The machine did not return: it was switched off, or removed from the inventory. */
+  /** The machine did not return: it was powered off, or removed from the inventory. */
   readonly isAbandoned?: true | undefined;
-  /** Its start or its end was not observed, so its length is unknown. */
+  /** The start or the end of the outage was not observed, so its length is unknown. */
   readonly isPartial?: true | undefined;
   readonly inStorm?: true | undefined;
   /** The boot in which the machine went down, and the boot in which it returned. */
@@ -39,26 +39,26 @@ export interface OutageRecord {
   /** `namespace/Kind/name`. Suspects use GPUs, have access to the host, or are pinned to the machine. */
   readonly workloads: readonly string[];
   readonly suspects: readonly string[];
-  /** The finished waits for a person, and the start of the current one. */
+  /** The finished waits for an operator. `waitingSince` is the start of the current wait. */
   readonly waits?: readonly Span[] | undefined;
   readonly waitingSince?: number | undefined;
   readonly evidence?: CrashEvidence | undefined;
 }
 
-/** Why a machine is not meant to serve. */
+/** Why a machine is not meant to be in service. */
 export type OffKind = "asleep" | "off";
 
 /** A tuple, because a machine may sleep hundreds of times in 90 days. */
 export type OffPeriod = readonly [from: number, to: number, kind: OffKind, savedWh: number | null];
 
-/** What the log knows of a machine besides its outages. */
+/** What the outage log stores about a machine besides its outages. */
 export interface MachineLog {
   readonly machine: string;
   readonly pool: string;
-  /** Nothing is known about the time before. */
+  /** The start of the machine's history. Nothing is known about the time before. */
   readonly since: number;
   readonly removedAt?: number | undefined;
-  /** The number of its open outage, or else of its next one. So two instances that see one outage write the same key. */
+  /** The number of the machine's open outage, or else of its next outage. So two instances that see the same outage write the same key. */
   readonly next: number;
   /** The end of its last outage or off period. */
   readonly lastEnd: number;
@@ -67,7 +67,7 @@ export interface MachineLog {
   readonly upgradedAt?: Partial<Record<keyof NodeVersions, number>> | undefined;
   readonly off?: { readonly since: number; readonly kind: OffKind } | undefined;
   readonly offPeriods?: readonly OffPeriod[] | undefined;
-  /** When an operator last cleared it. Earlier outages do not count toward patterns. */
+  /** When an operator last cleared the machine's outages. Earlier outages do not count toward patterns. */
   readonly clearedAt?: number | undefined;
 }
 

@@ -7,11 +7,14 @@ import type { MachineLog, OutageRecord } from "./outage.ts";
 const offenderOutages = 3;
 export const patternDays = 30;
 
-/** This many machines that fail at once have lost power or the network together. */
+/** If at least this many machines fail at once, they are assumed to have lost power or the network together. */
 const cutOffMachines = 3;
-/** What runs on most machines is present at every crash. So it is blamed only if this share of its pods or machines has failed. */
+/**
+ * A workload or version that runs on most machines is present at every crash. So it is blamed only if at least this share of its pods or
+ * machines has failed.
+ */
 const minShare = { workload: 0.25, version: 0.1 };
-/** Repairs have their own limits and problems. */
+/** The causes that do not count toward patterns. Repairs have their own limits and are reported separately. */
 const notCounted: readonly OutageCause[] = ["power-failure", "failed-run", "repair", "no-node", "configuration-failed"];
 const hardwareFaults: readonly OutageCause[] = ["drive-failed", "part-failed"];
 
@@ -35,7 +38,7 @@ export function countedOutages(all: readonly OutageRecord[], logs: ReadonlyMap<s
   });
 }
 
-/** Those of the counted outages that say something about a single machine or its software. */
+/** The counted outages that say something about a single machine or its software, and not about shared power or network. */
 export function ownOutages(counted: readonly OutageRecord[]): OutageRecord[] {
   const cutOff = new Set(
     eventsOf(counted)
@@ -46,7 +49,7 @@ export function ownOutages(counted: readonly OutageRecord[]): OutageRecord[] {
   return counted.filter((one) => one.evidence !== undefined || !(one.inStorm || cutOff.has(one)));
 }
 
-/** Each release of a Deployment and each run of a CronJob has a new owner, with a generated suffix. */
+/** A workload's name without its generated suffix. Each release of a Deployment and each run of a CronJob gives its pods a new owner. */
 export const stableWorkload = (name: string): string =>
   name.replace(/\/ReplicaSet\/(.+)-[b-df-hj-np-tv-xz24-9]{6,10}$/, "/Deployment/$1").replace(/\/Job\/(.+)-[2-4]\d{7}$/, "/CronJob/$1");
 
@@ -58,7 +61,7 @@ const traits: Readonly<Record<"workload" | "version" | "signature", (outage: Out
   signature: ({ evidence }) => (evidence?.signature ? [evidence.signature] : []),
 };
 
-/** The traits of one kind that outages of several machines have in common. One shared outage is no pattern. */
+/** The traits of one kind that outages of several machines have in common. A single simultaneous outage is not a pattern. */
 export function sharedTraits(kind: keyof typeof traits, counted: readonly OutageRecord[]): Pattern[] {
   const pairs = counted
     .filter(({ cause }) => !hardwareFaults.includes(cause))

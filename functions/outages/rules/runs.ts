@@ -34,7 +34,7 @@ const requesterOf = ({ entries: [first] }: JournaledRun): string | undefined =>
 /** Whether the run has stopped, started or reinstalled the machine in this span. */
 export const hasDisrupted = ({ entries }: JournaledRun, span: Span): boolean => lastDisruption(within(entries, span)) !== undefined;
 
-/** The cause of an outage, if a run took the machine down in this span. A recovery only follows an outage. */
+/** The cause of an outage, if a run took the machine down in this span. Recoveries are ignored, because they only follow an outage. */
 export function causeInRuns(runs: readonly JournaledRun[], span: Span): Pick<OutageRecord, "cause" | "causedBy" | "planned"> | undefined {
   const run = runs.findLast((one) => !isRecovery(builtinTypeOf(one.event)) && hasDisrupted(one, span));
   if (!run) return undefined;
@@ -42,7 +42,7 @@ export function causeInRuns(runs: readonly JournaledRun[], span: Span): Pick<Out
   return { planned, cause: planned ? "run" : "repair", causedBy: { run: run.run, function: run.function } };
 }
 
-/** When the recovery began that restarted a control plane in this span, while the API was down and its Node could not be watched. */
+/** The start of a recovery that restarted a control plane in this span, while the API was down and the Node could not be watched. */
 export const recoveryWithoutApiAt = (runs: readonly JournaledRun[], span: Span): number | undefined =>
   runs.find((run) => builtinTypeOf(run.event) === controlPlaneLost.type && hasDisrupted(run, span))?.entries[0]?.at;
 
@@ -83,7 +83,7 @@ export function podsFreedAt(runs: readonly JournaledRun[], { causedBy, start }: 
   return freed && Math.max(start, freed.at);
 }
 
-/** Who ended the outage: the last run that acted on the machine, or the person who requested or approved that run. */
+/** Who ended the outage: the last run that acted on the machine, or the operator who requested or approved that run. */
 export function enderOf(runs: readonly JournaledRun[], { causedBy, start }: OutageRecord, end: number): OutageEnder {
   const hasActed = ({ entries }: JournaledRun): boolean =>
     lastAct(within(entries, [start, end]), (verb) => verb !== "cordon") !== undefined;
@@ -109,13 +109,13 @@ function waitsOf({ entries }: JournaledRun, later: readonly JournaledRun[], star
   );
   const last = entries.at(-1);
   if (last?.is !== "finished" || last.at < start || last.status === "ok" || last.status === "superseded") return waits;
-  // A run that gives up leaves the machine to a person, unless Lightsout retries by itself.
+  // A run that gives up leaves the machine to an operator, unless Lightsout retries automatically.
   const [next] = later;
   const isRetried = last.status === "failed" && next !== undefined && requesterOf(next) === undefined;
   return isRetried ? waits : [...waits, [last.at, next?.entries[0]?.at ?? open]];
 }
 
-/** When the outage waited for a person. Stored waits stay, because an outage can outlast its journals. */
+/** When the outage waited for an operator. Waits that are already stored are kept, because an outage can outlast its runs' journals. */
 export function waitsIn(runs: readonly JournaledRun[], outage: OutageRecord, until: number): Pick<OutageRecord, "waitingSince" | "waits"> {
   const { start, waitingSince = open, waits = [] } = outage;
   const found = runs.flatMap((run, index) => waitsOf(run, runs.slice(index + 1, index + 2), start));

@@ -2,7 +2,7 @@ import { type Coverage, retentionMs, type Span } from "./outage.ts";
 
 /** How often the leader confirms that it watches the cluster. */
 export const heartbeatMs = 60_000;
-/** Without a confirmation for this long, nobody was watching. */
+/** If the leader has not confirmed for this long, the cluster counts as not watched. */
 export const staleMs = 2.5 * heartbeatMs;
 const maxGaps = 500;
 
