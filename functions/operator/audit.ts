@@ -27,8 +27,10 @@ type Runtime = Pick<RuntimeContext, "bus" | "clock" | "localProblems" | "log" | 
 type Told = Omit<AuditEntry, "at" | "machine" | "seq">;
 
 const itself = { kind: "automatic", who: "Lightsout" } as const;
-/** How many events are read at a time, and how many for one page at most. */
-const [atOnce, maxRead] = [250, 5000];
+/** How many events are read at a time. */
+const atOnce = 250;
+/** How many events are read for one page at most. */
+const maxRead = 5000;
 
 /** Reads a page of the audit log. The log is a view of the stored events, so it contains every request from every interface. */
 export async function readAudit(runtime: Runtime, filter: AuditFilter): Promise<AuditPage> {

@@ -132,7 +132,9 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
   const timed = new Map(timedWakes(demands, fleet.now).map((one) => [one.cause, one]));
   const judge = (demand: Demand): Pick<CauseRow, "detail" | "state"> => {
     const { cause, request, stopped } = demand;
-    const [why, machines, pods] = [held.get(cause), waking.get(cause), pending.get(cause)];
+    const why = held.get(cause);
+    const machines = waking.get(cause);
+    const pods = pending.get(cause);
     if (why)
       return { state: "stopped", detail: `${why}. Next: lightsout ${stopped ? `scale retry ${shellWord(cause, "last")}` : "questions"}` };
     if (machines) return { state: "waking", detail: listed(machines.map(({ machine }) => machine)) };

@@ -75,7 +75,8 @@ export function keepRefused({ clock, secrets, store }: Pick<RuntimeContext, "clo
       );
       return;
     }
-    const [about, reason] = [subject.slice(0, 256), secrets.mask(why).slice(0, 1024)];
+    const about = subject.slice(0, 256);
+    const reason = secrets.mask(why).slice(0, 1024);
     log.note("warn", `${about}: refused: ${reason}`);
     store.log
       .append("dead", "door", { reason, event: { subject: about, body: secrets.mask(body) } })

@@ -30,7 +30,8 @@ export async function readVersions(sources: {
     const declared = configs.versions(name);
     const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);
     const kubernetes = versionOf(node?.kubeletVersion || sleep?.kubelet, declared?.kubernetes);
-    const [talosDrift, kubernetesDrift] = [differs("Talos", talos), differs("Kubernetes", kubernetes)];
+    const talosDrift = differs("Talos", talos);
+    const kubernetesDrift = differs("Kubernetes", kubernetes);
     const drift = talosDrift && kubernetesDrift ? `${talosDrift}, and ${kubernetesDrift}` : (talosDrift ?? kubernetesDrift);
     const isOld = !serves && !status.states.includes("on") && Boolean(talos.running ?? kubernetes.running);
     return { talos, kubernetes, ...(isOld && { lastKnown: true }), ...(drift && { drift: `runs ${drift}` }) };

@@ -107,7 +107,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   const note = createNotes(runtime, ingress);
   const specOf = (run: Pick<RunSummary, "function">): FunctionSpec | undefined => runtime.specs.find(({ id }) => id === run.function);
   const journalOf = async (summary: RunSummary): Promise<Titled<Entry>[]> => {
-    const [spec, { entries }] = [specOf(summary), await readJournal(store, summary.subject)];
+    const spec = specOf(summary);
+    const { entries } = await readJournal(store, summary.subject);
     return entries.map((entry) => withTitle(spec, entry, entries));
   };
   const find = async (id: string): Promise<RunSummary | undefined> => {

@@ -5,10 +5,13 @@ const iso = (at: number): string => new Date(at).toISOString();
 
 /** The timeline of a successful recovery of this incident. `undefined` for any other run, and if the run did not power the machine on. */
 export function recoverySummary(journal: readonly Entry[], incident: Incident | undefined): string | undefined {
-  const [started, end] = [journal[0], journal.at(-1)];
+  const started = journal[0];
+  const end = journal.at(-1);
   if (!incident || started?.is !== "started" || end?.is !== "finished" || end.status !== "ok") return undefined;
   if (!isObject(started.event.data) || Reflect.get(started.event.data, "incident") !== incident.id) return undefined;
-  const [off, on, ready] = [lastAct(journal, switchesOff), lastAct(journal, switchesOn), journal.findLast(sawReady)];
+  const off = lastAct(journal, switchesOff);
+  const on = lastAct(journal, switchesOn);
+  const ready = journal.findLast(sawReady);
   if (!on || !ready) return undefined;
   const since = incident.silentSince ?? incident.openedAt;
   return [

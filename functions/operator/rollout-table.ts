@@ -40,7 +40,9 @@ export function tableOf(course: Course): RolloutTable {
     ...plan.there.map((machine) => ({ machine, ...same, state: "up-to-date" as const })),
   ];
   const count = (state: RolloutRow["state"]) => ordered.filter((row) => row.state === state).length;
-  const [done, failed, total] = [count("done"), count("failed"), ordered.length - count("left-alone")];
+  const done = count("done");
+  const failed = count("failed");
+  const total = ordered.length - count("left-alone");
   const leftMs = rest === "not-started" || failed > 0 || done === total ? undefined : timeLeft(course);
   const time = leftMs !== undefined && `about ${humanDuration(Math.max(1, Math.round(leftMs / 60_000)) * 60_000)}`;
   const progress =

@@ -75,7 +75,8 @@ function orderIn([started]: readonly Entry[]): Evidence[] {
 
 /** What a run has found, each with the time at which it was recorded. */
 export function findingsOf(journal: readonly Entry[]): Evidence[] {
-  const [probed, kept] = [probeIn(journal), collected(journal)];
+  const probed = probeIn(journal);
+  const kept = collected(journal);
   const { firmware, log, pods, state, watts } = fieldsOf(kept?.result);
   return [
     ...line("Probes", fieldsOf(probed?.result).why, probed?.at),

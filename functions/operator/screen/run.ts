@@ -37,7 +37,8 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
   if (status !== "finished")
     return { ...about, open: true, status, reason: guard === "freeze" ? "for the end of the freeze" : reason, nextWake: timeOf(nextWake) };
   const outcome = outcomeOfRun(summary) ?? { status: "failed" };
-  const [detail, ended] = [endingText(outcome), outcome.status];
+  const detail = endingText(outcome);
+  const ended = outcome.status;
   return { ...about, open: false, status: ended, reason: detail };
 }
 
@@ -91,7 +92,8 @@ type Group = { readonly name: string; readonly from: number; readonly entries: O
 function stepsOf(journal: readonly Entry[]): StepLine[] {
   const groups: Group[] = [];
   for (const [index, entry] of journal.entries()) {
-    const [before, after] = [journal[index - 1], journal[index + 1]];
+    const before = journal[index - 1];
+    const after = journal[index + 1];
     if (!("step" in entry)) continue;
     const name = entry.is === "judged" && after?.is === "asked" ? after.step : entry.step;
     const last = groups.at(-1);

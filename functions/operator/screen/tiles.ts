@@ -117,7 +117,8 @@ const words: Wording = {
 
 function lampsOf(facts: MachineFacts, status: MachineStatus, member: Member): Tile["lamps"] {
   const { cluster, load, power } = facts;
-  const [serves, isOff] = [status.node === "ready", status.power === "off"];
+  const serves = status.node === "ready";
+  const isOff = status.power === "off";
   const bmc = power?.silent ? "bad" : power ? "on" : "unknown";
   const powered = isOff ? unmet(facts, member) : serves || status.power === "on" ? "on" : "unknown";
   const ready = cluster !== "answers" ? "unknown" : serves && !isOff ? "on" : unmet(facts, member);
