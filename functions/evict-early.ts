@@ -11,7 +11,7 @@ export default defineRunbook(
     id: "evict-early",
     on: nodeSilent,
     timeout: "15m",
-    // Without acts it claims no machine, so it never waits for a recovery, and no recovery waits for it.
+    // This runbook declares no actions, so it claims no machine: it never waits for a recovery, and no recovery waits for it.
     traits: { startsRuns: false, phrases: ["is losing its stateless pods", "had its stateless pods evicted", "kept its pods"] },
   },
   async ({ event, step, ports }) => {

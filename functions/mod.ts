@@ -78,7 +78,7 @@ export {
   sourceOfRun, switchedOffBy, type Trust, type Use, uuidByteOrders, uuidChecksum, type Verdict, type Watch, type Watts, waitsFor, wattsKey,
 } from "#events";
 
-// The store, and the worker that runs functions.
+// The store, and the Lightsout instance that runs functions.
 
 export {
   type Accepted, type Appended, agreeOnKey, askGuards, type BaseContext, type BaseOptions, type Bucket, type Bus, builtinEvents,

@@ -18,9 +18,10 @@ import { type Blackout, readsOff } from "./rules/blackout.ts";
 const namesOf = (some: readonly MachineFacts[]): string[] => some.map(({ machine }) => machine.name);
 
 /**
- * The one problem of a site that has lost power. It is urgent while machines are off and no cold start is powering them on.
+ * The single problem that is reported for a site that has lost power. It is urgent while machines are off and no cold start is powering
+ * them on.
  *
- * @param machines `down` are those that the blackout explains, and `expected` those of them that nobody has restricted
+ * @param machines `down` are the machines that are down because of the blackout, and `expected` those of them that nobody has restricted
  */
 export async function blackoutProblem(
   { since }: Blackout,

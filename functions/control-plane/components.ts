@@ -21,7 +21,7 @@ export interface ComponentFailure {
   /** The last error in its log. */
   readonly error: string | undefined;
   readonly showLog: Command;
-  /** Only if an upgrade has stopped at this component. */
+  /** Set only if an upgrade has stopped at this component. */
   readonly rollback: { readonly version: string; readonly command: Command } | undefined;
 }
 
@@ -34,24 +34,25 @@ export async function readServerComponents(machine: Machine, ports: ComponentPor
     const pod = pods?.find(({ id }) => id === podOf(machine, component));
     return pod ? { ...pod, component } : [];
   });
-  // Talos keeps the last status while it cannot ask the kubelet, so a pod is ready only if the cluster does not deny it.
+  // Talos keeps a pod's last status while it cannot query the kubelet, so a pod counts as ready only if the Kubernetes API does not report
+  // otherwise.
   const fromCluster = await ports.cluster.components(machine.name, signal).catch((error: unknown) => {
     if (fromTalos.length === 0) throw error;
     return [];
   });
-  const found = serverComponents.flatMap((component): ComponentState | [] => {
+  const states = serverComponents.flatMap((component): ComponentState | [] => {
     const reports = [...fromTalos, ...fromCluster].filter((one) => one.component === component);
     return reports.find(({ ready }) => !ready) ?? reports[0] ?? [];
   });
-  // The other two can be disabled.
-  const lacksApiServer = found.length > 0 && !found.some(({ component }) => component === "kube-apiserver");
-  return lacksApiServer ? [{ component: "kube-apiserver", ready: false, reason: "it has no pod" }, ...found] : found;
+  // Only a missing API server is a fault, because the controller manager and the scheduler can be disabled.
+  const lacksApiServer = states.length > 0 && !states.some(({ component }) => component === "kube-apiserver");
+  return lacksApiServer ? [{ component: "kube-apiserver", ready: false, reason: "it has no pod" }, ...states] : states;
 }
 
 /**
  * Reads the log and the configuration of a component that does not run. Whatever cannot be read is left out.
  *
- * @param failed `before` is its version before an upgrade, if that is known
+ * @param failed `before` is the component's version before an upgrade, if that is known
  */
 export async function explainFailure(
   machine: Machine,
@@ -76,7 +77,10 @@ export async function explainFailure(
   return { error: lastError(lines), rollback, showLog: talosctl(machine, "logs", ...(component === "kubelet" ? [] : ["-k"]), id) };
 }
 
-/** Every upgrade goes in one order, also that of talosctl. So the next component still has the version from before. */
+/**
+ * The version to roll a component back to. Every upgrade, including one by talosctl, handles the components in the same order, so the next
+ * component still has the previous version.
+ */
 function previousVersion(
   running: string,
   component: KubernetesComponent,
@@ -92,18 +96,18 @@ function previousVersion(
   return before !== undefined && isOlder(before, current) ? before : [next && configs.kubernetesVersion(running, next)].find(isOneStepBack);
 }
 
-/** The container runtime and klog each put the time before a line. It would make every restart look like a new error. */
+/** The container runtime and klog each prefix a line with a timestamp, which would make every restart look like a new error. */
 const runtimePrefix = /^\S+ std(?:out|err) [FP] /;
 const klogError = /^[EF]\d{4} [\d:.]+ +\d+ \S+\] /;
 const fatal = /^(?:Error|error|panic): |"command failed"/;
 const maxErrorLength = 300;
 
-/** The error with which a program exited, or else its last one, without the values of arguments. */
+/** The error with which a program exited, or else the last error that it logged, without the values of arguments. */
 export function lastError(log: readonly string[]): string | undefined {
   const lines = log.map((line) => line.replace(runtimePrefix, ""));
   const line = lines.findLast((one) => fatal.test(one)) ?? lines.findLast((one) => klogError.test(one));
   if (line === undefined) return undefined;
-  // The name of a feature gate is the value of an argument too, but no secret.
+  // The name of a feature gate is the value of an argument too, but it is not a secret.
   const gate = /unrecognized feature gate: \w+|cannot set feature gate \w+ to \w+/.exec(line)?.[0];
   const error = line
     .replace(klogError, "")

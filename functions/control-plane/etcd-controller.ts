@@ -5,7 +5,10 @@ import { etcdProblems, isEtcdWell } from "./etcd-problems.ts";
 import { readControlPlanes } from "./machines.ts";
 import { lastEtcdReading, storeEtcdReading } from "./records.ts";
 
-/** Reads the members and alarms of etcd, and reports what Ready Nodes do not show. `undefined` if etcd cannot be asked at this site. */
+/**
+ * Reads the members and alarms of etcd, and reports faults that Ready Nodes do not reveal. `undefined` if etcd cannot be queried at this
+ * site.
+ */
 export function etcdController(runtime: RuntimeContext, ports: Ports): Controller | undefined {
   if (!canAskEtcd(ports) || controlPlanesOf(ports).length === 0) return undefined;
   return {

@@ -1,4 +1,4 @@
-// What is wrong with etcd, by its last reading. Nothing here reads a device or the store.
+// Derives the problems of etcd from its last reading. Nothing here reads a device or the store.
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { EtcdAlarm, EtcdMember } from "#adapters/os/port.ts";
 import { type Command, lightsout, listed, type Problem, patienceMs, program } from "#events";
@@ -8,7 +8,7 @@ import type { ControlPlane } from "./machines.ts";
 import type { EtcdReading } from "./records.ts";
 import { talosctl } from "./talosctl.ts";
 
-/** All that the problems of etcd depend on. */
+/** The facts from which the problems of etcd are derived. */
 export interface EtcdFacts {
   readonly reading: EtcdReading;
   readonly planes: readonly ControlPlane[];
@@ -20,7 +20,7 @@ export interface EtcdFacts {
 
 const blocks = "Lightsout cannot recover or restart the other control planes";
 
-/** Why the quorum guard would refuse for some member. One or two members are a site's choice, and no fault. */
+/** Why the quorum guard would refuse to take down some member. Having only one or two members is a site's choice, not a fault. */
 function quorumRefusal(reading: EtcdReading): string | undefined {
   const names = reading.members?.length ? reading.members.map(({ name }) => name) : [""];
   return names.map((name) => judgeQuorum(reading, name, { consent: true, ofTwo: true })).find(({ safe }) => !safe)?.why;
@@ -33,7 +33,10 @@ export const isEtcdWell = (reading: EtcdReading): boolean =>
   reading.statuses.every((status) => memberFault(status) === undefined) &&
   quorumRefusal(reading) === undefined;
 
-/** The evidence that etcd has lost its quorum. Silence alone is none: the fault may be between Lightsout and the members. */
+/**
+ * The evidence that etcd has lost its quorum. Members that do not respond are no evidence by themselves: the fault may be between Lightsout
+ * and the members.
+ */
 export function quorumLoss({ failures, statuses }: EtcdReading): string | undefined {
   if (statuses.length === 0 || statuses.some(({ leader }) => leader !== undefined)) return undefined;
   const silent = failures.length === 0 ? "" : `, and does not answer on ${listed(failures.map(({ machine }) => machine))}`;
@@ -45,13 +48,13 @@ export function etcdProblems(facts: EtcdFacts): Problem[] {
   const { nodes, planes, reading } = facts;
   const alarms = [...Map.groupBy(reading.lastAlarms, ({ alarm }) => alarm)].map(([alarm, raised]) => alarmProblem(alarm, raised, facts));
   const leftovers = (reading.members ?? []).flatMap((member) => leftoverProblem(member, facts) ?? []);
-  // The problem of a silent API names a lost quorum itself.
+  // While the Kubernetes API is down, the problem from `clusterDown` reports a lost quorum.
   if (!nodes) return [...alarms, ...leftovers];
   const loss = quorumLoss(reading);
   if (loss !== undefined) return [...alarms, ...quorumProblems(loss, facts)];
-  const found = [...alarms, ...leftovers, ...unreadProblems(facts), ...memberProblems(facts)];
-  const why = found.length === 0 && planes.every(({ state }) => state === "serving") ? quorumRefusal(reading) : undefined;
-  if (why === undefined) return found;
+  const problems = [...alarms, ...leftovers, ...unreadProblems(facts), ...memberProblems(facts)];
+  const why = problems.length === 0 && planes.every(({ state }) => state === "serving") ? quorumRefusal(reading) : undefined;
+  if (why === undefined) return problems;
   const what = "etcd is not healthy, so Lightsout cannot recover or restart a control plane";
   const commands = etcdCommands(facts, "status", planes);
   return [{ kind: "etcd", subject: "unhealthy", severity: "normal", machines: namesOf(planes), what, why, commands, afterMs: patienceMs }];
@@ -114,7 +117,7 @@ function alarmProblem(alarm: EtcdAlarm["alarm"], raised: readonly EtcdAlarm[], f
 
 function quorumProblems(why: string, facts: EtcdFacts): Problem[] {
   const { planes } = facts;
-  // With one or two members, planned work on either stops etcd.
+  // With one or two members, planned work on any member stops etcd, which is not a fault.
   if (2 * planes.filter(({ state }) => state === "planned").length >= planes.length) return [];
   return [
     {
@@ -146,7 +149,7 @@ function unreadProblems({ planes, reading }: EtcdFacts): Problem[] {
 /** Unhealthy members that have no diagnosis, as at a site without Talos. */
 function memberProblems(facts: EtcdFacts): Problem[] {
   const { planes, reading } = facts;
-  // Every member repeats the alarms among its errors.
+  // Every member repeats the alarms among its errors, and each alarm already has its own problem.
   if (reading.lastAlarms.length > 0) return [];
   return reading.statuses.flatMap((status): Problem | [] => {
     const { machine } = status;
@@ -159,7 +162,7 @@ function memberProblems(facts: EtcdFacts): Problem[] {
   });
 }
 
-/** A member that no control plane in service runs. */
+/** The problem of an etcd member that does not run on any control plane in service. */
 function leftoverProblem(member: EtcdMember, facts: EtcdFacts): Problem | undefined {
   const { nodes, planes, reading } = facts;
   const { id, learner, name } = member;
@@ -177,7 +180,7 @@ function leftoverProblem(member: EtcdMember, facts: EtcdFacts): Problem | undefi
     const hands = `Power ${machine} on, or if it is gone for good, remove its member${replace}`;
     return { ...common, machines: [machine], what, hands, commands: [...remove, lightsout("power on", machine)] };
   }
-  // A member that is joining has no name yet, and a silent control plane may run one under a name that we do not know.
+  // A member that is joining has no name yet, and a silent control plane may run a member under a name that we do not know.
   const lacksMember = ({ machine, state }: ControlPlane): boolean =>
     state !== "out-of-service" && !reading.members?.some((one) => one.name === memberNameOf(machine, reading.members));
   if (owner || silent.some(lacksMember)) return undefined;

@@ -25,7 +25,7 @@ import { wakesOnly } from "../rules/ways.ts";
 import { type ApiOutage, lastNodeRecord, type MemberState } from "./records.ts";
 import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
 
-/** How long after a proposal that came to nothing the next one may follow. */
+/** How long to wait after an unsuccessful proposal before making the next one. A proposal is a `quorum-lost` event. */
 const retryMs = 5 * 60_000;
 
 /** Why a silent machine gets no new proposal. */
@@ -34,7 +34,7 @@ type Note = Pick<MemberState, "awaits" | "isBooting" | "recoveredBy"> & { readon
 const recovering = (run: string): Note => ({ note: `run ${run} is recovering it`, recoveredBy: run });
 const asking = (run: string): Note => ({ note: `its power cycle needs your approval: lightsout approve ${run}`, awaits: "approval" });
 
-/** Replaces the last note, and all that belongs to it. */
+/** Replaces the member's note, and clears the fields that belonged to the previous note. */
 const withNote = (state: MemberState, note: Note | string): MemberState => ({
   ...state,
   awaits: undefined,
@@ -45,7 +45,7 @@ const withNote = (state: MemberState, note: Note | string): MemberState => ({
 
 type Proposed = { machine: string; bootId: string | null; daemonSets: string[]; questions: string[]; covers: string[] };
 
-/** The act with which `control-plane-lost` would begin. */
+/** The action with which `control-plane-lost` would begin. */
 const firstAct = (machine: string, spec: FunctionSpec, source: string): ActIntent => ({
   ...{ run: "next", function: spec, step: "next", machine, verb: "force-off", first: true, planned: true },
   event: {
@@ -57,8 +57,9 @@ const firstAct = (machine: string, spec: FunctionSpec, source: string): ActInten
 });
 
 /**
- * Returns a function that starts one `quorum-lost` run for all silent control planes that the guards would allow, with their questions. It
- * notes for every other silent machine why not, and so proposes it later, when a hold ends or a budget is free again.
+ * Returns a function that starts one `quorum-lost` run for all silent control planes whose power cycle the guards would allow, together
+ * with the guards' approval requests. For every other silent machine it records the reason, and proposes the machine later, for example
+ * when a hold ends or a budget is free again.
  */
 export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports): (outage: ApiOutage) => Promise<ApiOutage> {
   const { bus, clock, site, specs, store } = runtime;
@@ -66,7 +67,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
   const parent = specs.find(({ on, own }) => on === quorumLost && own !== "added");
   const child = specs.find((spec) => restoresQuorum({ function: spec }));
 
-  /** Says why the last proposal rules out another. */
+  /** Returns why the machine's last proposal rules out a new one; `undefined` if it does not. */
   const noteOfProposal = async (machine: string, { proposal }: MemberState): Promise<Note | string | undefined> => {
     if (!proposal) return undefined;
     const summary = await runs.get(proposal.run, "cluster");
@@ -77,7 +78,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     return Math.abs(clock.now() - proposal.at) < retryMs ? `run ${proposal.run} has not recovered it` : undefined;
   };
 
-  /** The note for a machine while it, or another silent one, is in its grace period. */
+  /** The note for a machine while it, or another silent control plane, is in its grace period. */
   const noteOfWait = async (machine: string, state: MemberState): Promise<Note> => {
     const [booting, last] = await Promise.all([whyBooting(machine, ports), noteOfProposal(machine, state)]);
     const open = typeof last === "object" ? last : undefined;
@@ -85,7 +86,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     return booting === undefined ? note : { ...note, note: booting, isBooting: true };
   };
 
-  /** The run that has the machine and would keep it, such as an upgrade that reboots it. */
+  /** The run that has claimed the machine and would not yield it to the recovery, such as an upgrade that is rebooting the machine. */
   const keeperOf = async ({ event, function: { id }, machine }: ActIntent): Promise<string | undefined> => {
     const holder = await runtime.claims.holder(machine);
     const { entries } = holder ? await readJournal(store, holder.subject) : { entries: [] };
@@ -95,7 +96,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     return yields ? undefined : holder.run;
   };
 
-  /** The guards' questions about the machine's power cycle, or why there will be none. */
+  /** Returns the guards' approval requests for the machine's power cycle, or the reason why it will not be power-cycled. */
   const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | Note | string> => {
     const facts = ports.inventory.machine(machine);
     if (!isCutByOutlets(facts) && (!facts.bmc || wakesOnly(facts))) return "Lightsout cannot cut its power, so power-cycle it manually";
@@ -114,10 +115,10 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     const members = { ...outage.members };
     const silent: { readonly machine: string; readonly state: MemberState }[] = [];
     for (const [machine, state] of Object.entries(members)) {
-      // A machine that has never served, as in a new cluster, has not failed.
+      // A machine that was never seen healthy, as in a new cluster, has not failed.
       if (state.is !== "answering" && (await healthyRecord.get(store, machine))) silent.push({ machine, state });
     }
-    // One approval is to name all machines that failed together.
+    // Wait until every grace period has ended, so that one approval request names all machines that failed together.
     if (silent.some(({ state }) => !state.hasLasted)) {
       for (const { machine, state } of silent) members[machine] = withNote(state, await noteOfWait(machine, state));
       return { ...outage, members };
@@ -135,7 +136,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     }
     if (machines.length === 0) return { ...outage, members };
 
-    // After a crash before the record is written, the same id starts no second run.
+    // The id is stable, so a crash before the outage record is written does not start a second run.
     const id = stableId("quorum-lost", outage.since, outage.proposals);
     await bus.publish(quorumLost, { machines }, { id, source });
     const proposal = { run: runIdOf(site, parent.id, source, id), at: clock.now() };

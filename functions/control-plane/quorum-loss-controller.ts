@@ -36,7 +36,7 @@ const everyMs = 60_000;
 const outageEveryMs = 20_000;
 /** After a longer gap between two readings, a machine may have answered or restarted unseen. */
 const gapMs = 3 * 60_000;
-/** The shortest grace period. Workers need most of it to notice that the API is gone. */
+/** The shortest grace period. Worker Nodes need most of it to notice that the API is gone. */
 const leastSilenceMs = 2 * 60_000;
 /** How long etcd may need to start and find its leader after Talos has begun to answer. */
 const joinMs = 60_000;
@@ -82,7 +82,7 @@ export function quorumLossController(
     );
   };
 
-  /** Stores the facts that no watch announces. */
+  /** Stores the facts that must be polled: the pods of each control plane, and whether a worker Node could confirm an API outage. */
   const storeReadings = async (signal: AbortSignal): Promise<void> => {
     const isDue = clock.mono() - readAt >= resyncMs / 2;
     if (isDue) readAt = clock.mono();
@@ -120,26 +120,26 @@ export function quorumLossController(
   };
 
   const followOutage = async (signal: AbortSignal): Promise<void> => {
-    // Only this probe decides that the API is down, so it gives a slow API time.
+    // Only this probe decides that the API is down, so it allows a slow API more time to respond.
     const seen = await askQuorum(ports, clock, askMs);
     signal.throwIfAborted();
     if (seen.apiAnswers) return endOutage();
     const before = (await apiOutageRecord.get(store)) ?? { since: clock.now(), proposals: 0, members: {} };
     const members: Record<string, MemberState> = {};
     for (const member of seen.members) members[member.machine] = await stateOf(member, before.members[member.machine]);
-    // The record names the loss to which a start belongs.
+    // Save a new outage before reading the BMCs: a boot that they reveal is recorded against the outage in this record.
     if (Object.keys(before.members).length === 0) await save({ ...before, members });
     await Promise.all(
       Object.entries(members).map(async ([machine, state]) => {
         if (state.is === "silent") members[machine] = await withBmcReading(machine, state, signal);
       }),
     );
-    // The guards read the record.
+    // Save before proposing a recovery, because the guards read the record.
     await save({ ...before, members });
     await save(await propose({ ...before, members }));
   };
 
-  // An open watch can outlast the quorum.
+  // A watch of the Nodes can stay open after etcd has lost its quorum, so a new etcd reading also wakes this controller.
   const inputs = [recordChanges(picture, { seen: (key) => key === etcdRecord.key })];
   return withRest(
     { clock, inputs },

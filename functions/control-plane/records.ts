@@ -26,7 +26,7 @@ export async function lastEtcdReading({ clock, picture }: Pick<RuntimeContext, "
   return reading && Math.abs(clock.now() - reading.at) < staleMs ? reading : undefined;
 }
 
-/** Stores a reading, unless a recent one says the same. */
+/** Stores a reading, unless an identical recent reading is stored. */
 export async function storeEtcdReading({ store }: Pick<RuntimeContext, "store">, reading: Omit<EtcdReading, "lastAlarms">): Promise<void> {
   await etcdRecord.change(store, (stored) => {
     const next = { ...reading, lastAlarms: reading.alarms ?? stored?.lastAlarms ?? [] };
@@ -52,17 +52,20 @@ export const lastNodeRecord = machineRecord<LastNode>("seen", "control-plane-nod
 /** One control plane while the API is down. */
 export interface MemberState {
   readonly is: MemberSeen["is"];
-  /** It has been silent for its grace period, also since its last start, or has answered for long enough to join etcd. */
+  /**
+   * A silent machine has been silent for its whole grace period, counted from its last boot too. A responding machine has responded for
+   * long enough to join etcd.
+   */
   readonly hasLasted: boolean;
-  /** Lightsout was not watching when it was last healthy. */
+  /** Lightsout was not watching when the machine was last healthy. */
   readonly wasUnwatched?: boolean;
   /** Since when its BMC has read Off during this silence, in wall clock milliseconds. */
   readonly offAt?: number | undefined;
-  /** Why it is not power-cycled, or which run handles it. */
+  /** Why the machine is not being power-cycled, or which run handles it. */
   readonly note?: string;
-  /** The run that is recovering it, and needs nothing from a person. */
+  /** The run that is recovering the machine, if that run needs nothing from an operator. */
   readonly recoveredBy?: string | undefined;
-  /** It has started again, and is in the grace period that follows. */
+  /** The machine has started again, and is in the grace period for that boot. */
   readonly isBooting?: true | undefined;
   /** What must happen before its recovery can begin, if nothing else is in the way. */
   readonly awaits?: "grace" | "approval" | undefined;
@@ -74,12 +77,12 @@ export interface MemberState {
 export interface ApiOutage {
   /** Wall clock milliseconds. */
   readonly since: number;
-  /** How many `quorum-lost` events it has caused. */
+  /** How many `quorum-lost` events this outage has caused. */
   readonly proposals: number;
   readonly members: Readonly<Record<string, MemberState>>;
 }
 
 export const apiOutageRecord = singleRecord<ApiOutage>("seen", "api-outage.now");
 
-/** Whether a worker could confirm an outage of the API. Kept only for readiness, and only with `guards.quorumLoss: power-cycle`. */
+/** Whether a worker Node could confirm an outage of the API. Kept only for readiness, and only with `guards.quorumLoss: power-cycle`. */
 export const workerWitnessRecord = singleRecord<boolean>("seen", "worker-witness.now");

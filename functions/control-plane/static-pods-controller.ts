@@ -34,13 +34,13 @@ export function staticPodsController(runtime: RuntimeContext, ports: Ports): Con
   };
 }
 
-/** A pod that crashes after a while is ready in between, so it has recovered only after this many good readings in a row. */
+/** A pod that crashes after a while is ready between its crashes, so it has recovered only after this many good readings in a row. */
 const readingsToRecover = 3;
 
 async function readPods(machine: Machine, last: PodsReading | undefined, ports: Ports, signal: AbortSignal): Promise<PodsReading> {
   try {
     const unready = (await readServerComponents(machine, ports, signal)).filter(({ ready }) => !ready);
-    // The other two need the API server.
+    // The controller manager and the scheduler depend on the API server, so if the API server has failed, only its failure is reported.
     const apiServer = unready.find(({ component }) => component === "kube-apiserver");
     const explained = (apiServer ? [apiServer] : unready).map(async (pod) => ({
       ...pod,

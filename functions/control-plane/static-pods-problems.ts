@@ -6,9 +6,9 @@ import type { EtcdReading } from "./records.ts";
 
 /** What is known of the static pods of one control plane. */
 export interface PodsReading {
-  /** Kept while the pods cannot be read. */
+  /** The pods that are not ready. The list is kept while the pods cannot be read. */
   readonly failed?: readonly (ComponentState & ComponentFailure)[];
-  /** How often in a row `failed` have been ready since. */
+  /** In how many consecutive readings the pods in `failed` have been ready again. */
   readonly goodReadings?: number;
   /** Why the last reading failed. */
   readonly unread?: string;
@@ -62,6 +62,6 @@ function podProblem(pods: readonly FailedPod[], serving: readonly string[], { is
   };
   if (isApiUp || component !== "kube-apiserver") return problem;
   const what = `The cluster's API does not answer, and ${problem.what}`;
-  // It must be listed before the silent API is.
+  // This problem must be listed before the general problem that the API does not respond, so its delay is shorter.
   return { ...problem, kind: "api-server", severity: "urgent", what, afterMs: patienceMs - 90_000 };
 }

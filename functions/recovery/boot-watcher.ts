@@ -15,18 +15,21 @@ interface Running {
   pausedAt?: number;
 }
 
-/** If no Node has renewed its lease for this long, this instance has probably stood still. */
+/** If no Node has renewed its lease for this long, this instance has probably stalled. */
 const stallMs = 120_000;
-/** A machine that took longer was off, or hung. */
+/** A machine that took longer than this to come back was off or hung, so the time does not count as a boot time. */
 const longestBootMs = 3_600_000;
 
-/** Notes every boot that a Node shows, whoever caused it. Returns a function that takes each change of a Node. */
+/** Records every boot that a Node reports, whoever caused it. Returns a function that takes each change of a Node. */
 export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock" | "store">, runs: Runs) {
   const running = new Map<string, Running>();
   let lastChangeAt = clock.now();
   let stalledUntil = Number.NEGATIVE_INFINITY;
 
-  /** The newest run that has stopped or started the machine since then, and when it switched it on, if that was its last such act. */
+  /**
+   * The newest run that has stopped or started the machine since `since`. `onAt` is when the run powered the machine on, if that was its
+   * last power action.
+   */
   const causeOf = async (
     machine: string,
     since: number,
@@ -35,11 +38,11 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
       const { entries } = await readJournal(store, subject);
       const until = lastDisruption(entries)?.until;
       if (until === undefined || until < since) continue;
-      // Such a boot says nothing about the next one. The drill after a flash stores its own time.
+      // A boot that applies a firmware change says nothing about how long the next boot takes. The drill after a flash stores its own time.
       if (lastAct(entries, changesFirmware)) return { run, mayFlash: true };
       const on = lastAct(entries, switchesOn);
       if (!on || (outcomeOf(entries, on)?.at ?? Number.POSITIVE_INFINITY) < until) return { run };
-      // An attempt that seemed to fail may have started it.
+      // Use the first attempt: a power-on that seemed to fail may have started the machine.
       const first = entries.find((entry) => entry.is === "intent" && entry.step === on.step && entry.at >= since);
       return first ? { run, onAt: first.at } : { run };
     }
@@ -51,7 +54,7 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
     const earliest = Math.max(before.since, at - longestBootMs);
     const { mayFlash, onAt, run } = await causeOf(machine, earliest);
     const from = onAt ?? before.pausedAt;
-    // While the cluster cannot be seen, a machine may wait for it, or return unnoticed.
+    // A boot is timed only if the cluster was visible throughout. Otherwise the machine may have waited for the API, or returned unnoticed.
     const isTimed = !mayFlash && from !== undefined && from >= Math.max(earliest, seenSince) && from < at;
     return { at, tookMs: isTimed ? at - from : undefined, cold: isTimed && onAt !== undefined, run };
   };

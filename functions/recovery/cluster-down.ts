@@ -26,9 +26,9 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
     ...(unattended === undefined ? withoutHands : problem),
     machines,
     ...(askedBy !== undefined && { askedBy }),
-    // The grace period has shown that this is no short interruption.
+    // A whole grace period has passed, so this is not a short interruption, and the problem is listed at once.
     ...(silent.some(([, { awaits, hasLasted }]) => hasLasted && awaits !== "grace") && { afterMs: 0 }),
-    // The approval request is the entry for this outage while it is open. An entry that is already listed stays.
+    // While the approval request is open, it represents this outage on the attention list. A problem that is already listed stays.
     ...(silent.every(([, { awaits }]) => awaits === "approval") && { afterMs: dayMs }),
     what: `The Kubernetes API is not responding, nor ${plural(machines.length, "is the control plane", "are the control planes")} ${listed(machines)}`,
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
@@ -80,7 +80,8 @@ export async function clusterDown(
   }
   return {
     ...problem,
-    // A subject of its own gives the API a new delay when the machines start again. The UPS has the urgent entry.
+    // With its own subject here, the general API problem starts a new delay when the machines boot again. The UPS's problem is the urgent
+    // one.
     subject: "shut-down",
     severity: "normal",
     what: `The Kubernetes API is down because Lightsout shut down ${listed(shed)} during a power failure`,

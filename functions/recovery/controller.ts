@@ -33,15 +33,15 @@ import { createReadyEvents } from "./ready-events.ts";
 import { noteApiLost, noteGraceBegan } from "./unstable-api.ts";
 import { lossTimers, noLossTimers, type Watched } from "./watched.ts";
 
-/** How many gone machines are checked at the same time. */
+/** How many unresponsive machines are checked at the same time. */
 const atOnce = 16;
-/** How soon a gone machine is checked again: `heldMs` while a run works on it, `wantedOffMs` when it is meant to be off. */
+/** How soon an unresponsive machine is checked again: `heldMs` while a run works on it, `wantedOffMs` when it is meant to be off. */
 const heldMs = 3000;
 const wantedOffMs = 60_000;
 /** A machine may renew its lease for this long after a request to shut down. */
 const shutdownMs = 60_000;
 
-/** The controller that detects losses. */
+/** The controller that detects lost (unresponsive) machines. */
 export interface LossWatcher extends Controller {
   /** Checks for losses now, because there is new evidence. */
   wake(): void;
@@ -49,19 +49,19 @@ export interface LossWatcher extends Controller {
 
 /**
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
- * its lease is not renewed), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never seen healthy. After a time in
- * which this process could not see the cluster (it starts, the API did not answer, it was stopped, a clock jumped), nothing is concluded
- * about nodes for the grace period. A reload is no such time.
+ * its lease is not renewed), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never seen healthy. After this
+ * process could not see the cluster (it has just started, the API did not answer, the process was stopped, or a clock jumped), no machine
+ * counts as lost for the grace period. A reload does not start a grace period.
  *
  * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
- * watched for 15 minutes, the recovery asks a person first.
+ * watched for 15 minutes, the recovery needs approval.
  */
 export function recoveryController(options: {
   cluster: Cluster;
   runtime: RuntimeContext;
   runs: Runs;
   graceMs: number;
-  /** With it, a machine that is proven off is lost before its Node is Unknown. */
+  /** If set, a machine that is proven off counts as lost before its Node is Unknown. */
   evidence?: Evidence | undefined;
   /** The shortest pause between two checks for losses. Default 1 second. */
   tickMs?: number;
@@ -126,10 +126,10 @@ export function recoveryController(options: {
     else if (next.reachable) beginGrace();
   };
 
-  /** Any machine may have been alive until now. */
+  /** Starts the grace period. Any machine may have been alive until now, so every lease counts as just renewed. */
   const beginGrace = () => {
     timers.seeingSince = clock.mono();
-    for (const one of timers.watched.values()) one.renewedAt = timers.seeingSince;
+    for (const watched of timers.watched.values()) watched.renewedAt = timers.seeingSince;
     showGrace(timers.seeingSince);
   };
 
@@ -151,46 +151,57 @@ export function recoveryController(options: {
     track("boots", noteBoots(machine, node, clock.mono() - (timers.seeingSince ?? clock.mono())));
     const before = timers.watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
-    const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
-    const hasReported = node.ready !== "unknown" && (node.ready !== one.ready || node.bootID !== one.node.bootID);
-    if (renewed || hasReported) Object.assign(one, { renewedAt: clock.mono(), wasExcused: false });
-    if (isShuttingDown(node) || (renewed && node.ready !== "unknown")) one.isAnnounced = isShuttingDown(node);
+    const watched: Watched = before ?? {
+      machine,
+      node,
+      renewedAt: clock.mono(),
+      healthyAt: 0,
+      ready: "missing",
+      settled: false,
+      checkAt: 0,
+    };
+    const hasReported = node.ready !== "unknown" && (node.ready !== watched.ready || node.bootID !== watched.node.bootID);
+    if (renewed || hasReported) Object.assign(watched, { renewedAt: clock.mono(), wasExcused: false });
+    if (isShuttingDown(node) || (renewed && node.ready !== "unknown")) watched.isAnnounced = isShuttingDown(node);
     // A kubelet that has just reported Ready is alive, even if the machine is lost before it renews its lease.
     const isBack = before !== undefined && before.ready !== "true";
     if (node.ready === "true" && (renewed || isBack)) {
-      one.healthyAt = clock.now();
-      one.settled = false;
-      one.checkAt = 0;
-      if (one.loss?.returned === false) {
-        one.loss = { ...one.loss, returned: true };
+      watched.healthyAt = clock.now();
+      watched.settled = false;
+      watched.checkAt = 0;
+      if (watched.loss?.returned === false) {
+        watched.loss = { ...watched.loss, returned: true };
         // This is a return even if the Node was never seen other than Ready, as when it was deleted and created again.
-        one.ready = "missing";
+        watched.ready = "missing";
       }
       lastHealthy.saw(machine);
     }
-    one.node = node;
-    if (!before) timers.watched.set(machine, one);
-    const isSame = node.ready === one.ready;
-    // The instance before a reload may have stopped before it published the last change.
+    watched.node = node;
+    if (!before) timers.watched.set(machine, watched);
+    const isSame = node.ready === watched.ready;
+    // The controller from before a reload may have stopped before it published the last change, so the first picture publishes it again.
     if (isSame && (hasSeenNodes || !before)) return;
-    one.ready = node.ready;
+    watched.ready = node.ready;
     endRest();
     track("readiness", readyEvents.changed(machine, node, before === undefined || isSame));
   };
 
   const isProvenOff = (machine: string): boolean => options.evidence?.suspects.get(machine)?.verdict() === "off";
 
-  /** When a machine that is gone is due for a check. Never, if it is not gone or its loss is settled. */
-  const dueAt = (one: Watched): number =>
-    !one.settled && (one.node.ready === "unknown" || isProvenOff(one.machine))
-      ? Math.max(one.renewedAt + leastGraceMs, one.checkAt)
+  /** When an unresponsive machine is due for a check. Infinite if the machine responds, or if its loss is settled. */
+  const dueAt = (watched: Watched): number =>
+    !watched.settled && (watched.node.ready === "unknown" || isProvenOff(watched.machine))
+      ? Math.max(watched.renewedAt + leastGraceMs, watched.checkAt)
       : Number.POSITIVE_INFINITY;
 
-  /** The pause until a round has something to do. Nothing announces that a return can be published, or the store be written. */
+  /**
+   * The pause until the next round has work. Unpublished returns and unsaved records are retried every tick, because nothing signals when
+   * they can succeed.
+   */
   const untilDueMs = (): number => {
     if (readyEvents.hasReturns() || lastHealthy.hasUnsaved()) return tickMs;
     let next = baselined ? Number.POSITIVE_INFINITY : 0;
-    for (const one of timers.watched.values()) next = Math.min(next, dueAt(one));
+    for (const watched of timers.watched.values()) next = Math.min(next, dueAt(watched));
     const graceEnd = (timers.seeingSince ?? Number.POSITIVE_INFINITY) + graceMs;
     return Math.max(tickMs, Math.min(Math.max(next, graceEnd) - clock.mono(), gaps.restMs, confirmMs));
   };
@@ -200,18 +211,19 @@ export function recoveryController(options: {
     await lastHealthy.remember();
     if (timers.seeingSince === undefined || clock.mono() - timers.seeingSince < graceMs) return;
     const losses: Loss[] = [];
-    const check = async (one: Watched) => {
-      const incident = await lossOf(one.machine, one);
-      if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
+    const check = async (watched: Watched) => {
+      const incident = await lossOf(watched.machine, watched);
+      if (incident) losses.push({ incident, returned: hasReturned(watched, incident) });
     };
-    const due = timers.watched.values().filter((one) => dueAt(one) <= clock.mono());
+    const due = timers.watched.values().filter((watched) => dueAt(watched) <= clock.mono());
     await each([...due], atOnce, check);
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
       const reported = await reportLosses(runtime, options.runs, losses);
       for (const { incident } of losses) {
-        const one = timers.watched.get(incident.machine);
-        if (one && reported.has(incident.machine)) Object.assign(one, { settled: true, loss: { incident: incident.id, returned: false } });
+        const watched = timers.watched.get(incident.machine);
+        if (watched && reported.has(incident.machine))
+          Object.assign(watched, { settled: true, loss: { incident: incident.id, returned: false } });
       }
     }
     if (!baselined) {
@@ -220,8 +232,8 @@ export function recoveryController(options: {
     }
   };
 
-  /** The incident of a machine that is gone; `undefined` if the machine is not lost, or not yet. */
-  const lossOf = async (machine: string, one: Watched): Promise<Incident | undefined> => {
+  /** Returns the incident of an unresponsive machine; `undefined` if the machine does not count as lost, or not yet. */
+  const lossOf = async (machine: string, watched: Watched): Promise<Incident | undefined> => {
     const {
       asleep,
       before: underWay,
@@ -232,55 +244,56 @@ export function recoveryController(options: {
       why = "no reason given",
     } = await runtime.ledger.of(machine);
     if (want === "off") {
-      // A machine that wakes counts as asleep until it serves, and nobody wants it off.
-      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} requested power off (${why})`);
-      one.wasExcused = true;
-      one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
+      // A waking machine counts as asleep until it is in service, but nobody has requested that it be off, so it is not logged.
+      if (watched.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} requested power off (${why})`);
+      watched.wasExcused = true;
+      watched.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
       if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
       return undefined;
     }
-    // An order to switch it on may come before any worker has seen it off.
-    const wasOff = underWay?.want === "off" && !underWay.before && one.healthyAt <= Date.parse(since);
-    if (wasOff || isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
-      one.wasExcused = true;
-      one.checkAt = clock.mono() + heldMs;
+    // A power-on request may arrive before any Lightsout instance has seen the machine off.
+    const wasOff = underWay?.want === "off" && !underWay.before && watched.healthyAt <= Date.parse(since);
+    if (wasOff || isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, watched))) {
+      watched.wasExcused = true;
+      watched.checkAt = clock.mono() + heldMs;
       return undefined;
     }
     // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
     const now = await cluster.node(machine);
     const isEarly = now !== undefined && now.ready !== "unknown";
-    if (isEarly && !(isProvenOff(machine) && now.leaseRenewed === one.node.leaseRenewed)) return undefined;
-    if (one.healthyAt === 0 && !lastHealthy.has(machine)) {
+    if (isEarly && !(isProvenOff(machine) && now.leaseRenewed === watched.node.leaseRenewed)) return undefined;
+    if (watched.healthyAt === 0 && !lastHealthy.has(machine)) {
       await neverHealthy(machine);
-      one.settled = true;
+      watched.settled = true;
       return undefined;
     }
     const known = await runtime.incidents.of(machine);
-    // An earlier incident does not say that the Node's condition is stale.
+    // An open incident that did not record this lease is no evidence that the Node's Ready condition is stale.
     if (isEarly && known?.state === "open" && known.lastLease !== now.leaseRenewed) return undefined;
-    const returned = known?.state === "open" && hasReturned(one, known);
-    // This loss is already reported, or a person has ended its recovery. `roundsController` does the rest.
-    if (known?.state === "open" && !returned && (known.ended || one.healthyAt === 0)) {
-      one.settled = true;
+    const returned = known?.state === "open" && hasReturned(watched, known);
+    // This loss is already reported, or an operator has ended its recovery. `roundsController` does the rest.
+    if (known?.state === "open" && !returned && (known.ended || watched.healthyAt === 0)) {
+      watched.settled = true;
       return undefined;
     }
     if (known?.state === "open" && known.ended) await endLoss(runtime, machine);
-    const opened = await openIncident(one, { doubt: lastHealthy.doubtOf(machine), switchedAt: switched?.at }, options);
-    // If it returns before its Node is Unknown, no change of the Node's condition ends the incident.
-    if (isEarly && one.ready === "true") await readyEvents.changed(machine, one.node, false);
-    if (opened.ended) one.settled = true;
+    const opened = await openIncident(watched, { doubt: lastHealthy.doubtOf(machine), switchedAt: switched?.at }, options);
+    // If the machine returns before its Node is Unknown, the Ready condition never changes. So queue the return that ends the incident now;
+    // it is held back until the lease is renewed.
+    if (isEarly && watched.ready === "true") await readyEvents.changed(machine, watched.node, false);
+    if (opened.ended) watched.settled = true;
     return opened.ended ? undefined : opened;
   };
 
   /**
-   * Whether the machine was seen healthy since this process first saw the incident in its current state. When a person ends the recovery,
-   * that state changes and this starts again at `false`.
+   * Whether the machine was seen healthy since this process first saw the incident in its current state. When an operator ends the
+   * recovery, that state changes and the result starts again at `false`.
    */
-  const hasReturned = (one: Watched, { ended, id }: Incident): boolean => {
+  const hasReturned = (watched: Watched, { ended, id }: Incident): boolean => {
     const incident = ended ? `${id} ended` : id;
-    if (one.loss?.incident !== incident) one.loss = { incident, returned: false };
-    return one.loss.returned;
+    if (watched.loss?.incident !== incident) watched.loss = { incident, returned: false };
+    return watched.loss.returned;
   };
 
   /**
@@ -311,7 +324,7 @@ export function recoveryController(options: {
     isCritical: true,
     everyMs: tickMs,
     firstAfterMs: tickMs,
-    // A longer pause would look like a stop of this process.
+    // A longer pause before a retry would look as if this process had been stopped.
     retryMs: tickMs,
     async watch(given: ControllerContext): Promise<Stop> {
       context = given;

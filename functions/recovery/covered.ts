@@ -8,8 +8,8 @@ const keptMs = 90_000;
 const staleMs = 10 * 60_000;
 
 /**
- * Returns a test of whether other machines cover for one that is down: it is neither a control plane nor a pet, and each of its workloads
- * has a Ready pod elsewhere. If that cannot be read, the result is false.
+ * Returns a test of whether other machines cover for a machine that is down: that machine is neither a control plane nor a pet, and each of
+ * its workloads has a Ready pod elsewhere. If that cannot be read, the result is false.
  */
 export function createIsCovered(
   { cluster, inventory }: { readonly cluster: Cluster; readonly inventory: Inventory },
@@ -20,7 +20,7 @@ export function createIsCovered(
     const signal = AbortSignal.timeout(5000);
     const pods = (await cluster.pods(machine, signal)).filter((pod) => !hasEnded(pod));
     if (pods.some(({ irreplaceable }) => irreplaceable === "pet")) return false;
-    // A recovery removes the pods. The incident remembers them.
+    // A recovery removes the machine's pods, so the workloads that the incident has recorded count too.
     const incident = await incidents.of(machine);
     const workloads = [...workloadsOn(pods).workloads, ...((incident?.state === "open" && incident.workloads) || [])];
     const replicas = await cluster.replicas(workloads, signal, { readyWithout: machine });

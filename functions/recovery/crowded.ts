@@ -6,8 +6,8 @@ import { fromPicture, readOutage, withFailureTimes } from "./outage.ts";
 import { withLateAsUnknown } from "./rules/evidence.ts";
 
 /**
- * Returns a test for whether a machine is one of too many with a late lease. Unlike a storm, this counts machines that are off too: their
- * pods would all crowd onto the rest.
+ * Returns a test for whether a machine is one of too many with a late lease. Unlike the test for a mass failure, this one also counts
+ * machines that are off, because all their pods would crowd onto the remaining machines.
  */
 export async function findCrowded(
   nodes: readonly NodeView[],

@@ -38,12 +38,12 @@ export interface EndedRun {
   readonly isRecovery: boolean;
   /** Its function only stops, starts or restarts machines. */
   readonly onlySwitches: boolean;
-  /** It did more than cordon the machine. */
+  /** The run did more than cordon the machine. */
   readonly hasSwitched: boolean;
-  /** What it gave up waiting for: the boot, a Ready Node with its GPUs, a running Talos, or the DaemonSets. */
+  /** What the run gave up waiting for: the boot, a Ready Node with its GPUs, a running Talos, or the DaemonSets. */
   readonly timedOutAt: "boot" | "gpus" | "talos" | "pods" | undefined;
   readonly hasFailedCheck: boolean;
-  /** The reason of its quarantine. */
+  /** The reason to show for the quarantine that the run has left. */
   readonly reason: string;
   readonly endedAt: number;
 }
@@ -59,13 +59,19 @@ const restartVerbs: readonly ActVerb[] = [
   ...(["cordon", "taint-out-of-service", "boot-once", "reset-controller", "service-restart", "approve-serving"] as const),
 ];
 
-/** A function that may change the system, keeps GPU pods off for a repair, or only cordons for a check has a proof of its own. */
+/**
+ * Whether a function only stops, starts or restarts machines. A function that may change the system, keeps GPU pods off for a repair, or
+ * only cordons for a check needs its own verification, which `late-return` cannot replace.
+ */
 const onlySwitches = ({ acts }: FunctionSpec): boolean =>
   acts.every((verb) => restartVerbs.includes(verb)) && acts.some((verb) => verb !== "cordon");
 
 const bootWaits: readonly string[] = [...Object.values(readySteps), devicesStep, clusterAnswersStep];
 
-/** Some timeouts have no code, and others share `check-failed` with checks that have failed. So the last steps decide. */
+/**
+ * What the run timed out waiting for. Some timeouts have no outcome code, and others share `check-failed` with checks that have really
+ * failed, so the last steps in the journal decide.
+ */
 function timeoutOf(entries: readonly Entry[], { code, status }: Extract<Entry, { is: "finished" }>): EndedRun["timedOutAt"] {
   if (code === "not-booted") return "boot";
   const last = entries.findLast((entry) => entry.is === "done" && !entry.step.endsWith(quarantineStep));
@@ -78,7 +84,10 @@ function timeoutOf(entries: readonly Entry[], { code, status }: Extract<Entry, {
   return wait.step.endsWith(devicesStep) ? "gpus" : "boot";
 }
 
-/** `undefined` if the run is no longer stored. An attempt of `late-return` stands for the run that it was to finish. */
+/**
+ * Reads a run from its journal: `"open"` if it has not finished, `undefined` if it is no longer stored. A `late-return` run is returned as
+ * the run that it tried to finish, but with its own id and ending.
+ */
 export async function readEndedRun(
   machine: string,
   id: string,
@@ -98,8 +107,8 @@ export async function readEndedRun(
     endedAt: end.at,
   };
   if (started?.is === "started" && isEventOf(nodeReturnedLate, started.event)) {
-    const first = await readEndedRun(machine, nodeReturnedLate.schema.parse(started.event.data).recovery, runs, runtime);
-    return typeof first === "object" ? { ...first, ...ending } : first;
+    const original = await readEndedRun(machine, nodeReturnedLate.schema.parse(started.event.data).recovery, runs, runtime);
+    return typeof original === "object" ? { ...original, ...ending } : original;
   }
   const type = builtinTypeOf(run.event);
   const spec = runtime.specs.find((one) => one.id === run.function);

@@ -5,11 +5,11 @@ import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
 
 /** What this instance has seen of a machine since its lease became late. */
 export interface Suspect {
-  /** `undefined` while the evidence justifies nothing. */
+  /** `undefined` while the evidence justifies no early recovery. */
   verdict(): Verdict | undefined;
   /** How soon there is a verdict if nothing changes; `undefined` if none is expected. */
   dueInMs(): number | undefined;
-  /** Whether the boot signal has moved. */
+  /** Whether the boot signal has changed, which means that the machine has restarted. */
   hasRestarted(): boolean;
   /** Reads the BMC once more, and returns the verdict after that. */
   recheck(signal: AbortSignal): Promise<Verdict | undefined>;
@@ -18,15 +18,15 @@ export interface Suspect {
 /** What a drill has measured in a reboot that took `rebootMs`, or why it has measured nothing. */
 export type Measured = (Pick<Calibration, "signal" | "delayMs" | "firmware"> & { readonly rebootMs: number }) | { readonly whyNot: string };
 
-/** The evidence about silent machines. Observations stay in memory, so a run that another instance takes over relies on that one's own. */
+/** The evidence about silent machines. Observations stay in memory, so an instance that takes over a run relies on its own observations. */
 export interface Evidence {
   /** The machines whose lease is late while others are renewed. */
   readonly late: Set<string>;
-  /** Those of them that are being probed. */
+  /** The machines in `late` that are being probed. */
   readonly suspects: Map<string, Suspect>;
   of(machine: string): Promise<SignalRecord>;
   change(machine: string, next: (now: SignalRecord) => SignalRecord | undefined): Promise<void>;
-  /** Voids the calibration and distrusts the BMC of a machine that has outlived a proof of off. */
+  /** Discards the calibration and distrusts the BMC of a machine that kept running after its BMC had reported Off. */
   disprove(machine: string): Promise<void>;
   /** Replaces what earlier drills have learned. The BMC has just followed a power cycle, so it is trusted again. */
   calibrate(machine: string, measured: Measured, memory: number | undefined): Promise<void>;
@@ -34,7 +34,7 @@ export interface Evidence {
 
 export const signalRecord = machineRecord<SignalRecord>("seen", "boot-signal.");
 
-/** An earlier restart that took less than this share of the drill's reboot has skipped the firmware. */
+/** An earlier restart that took less than this share of the drill's reboot has skipped the firmware, as a kexec does. */
 const kexecShare = 0.9;
 
 export function createEvidence(store: EventStore): Evidence {

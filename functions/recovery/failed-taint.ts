@@ -3,7 +3,10 @@ import { listAdmission } from "../cordons/problems.ts";
 import type { Ports } from "../define.ts";
 import { failedTaintRecord } from "../fleet/fences.ts";
 
-/** Reports a failed out-of-service taint for a day. Only the next fence can show that the cause is fixed, so after an hour it is news. */
+/**
+ * Reports a failed out-of-service taint for a day. Only the next fence can show that the cause is fixed, so after an hour the severity
+ * drops to `news`.
+ */
 export async function findFailedTaint(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   { inventory }: Pick<Ports, "inventory">,

@@ -1,4 +1,4 @@
-// Compares what a BMC reports with what the machine's kubelet does.
+// Detects a BMC that reports Off while the machine's kubelet still renews its lease.
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type Disproof, milliseconds, noteDisproved, type PowerSeen, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
@@ -8,7 +8,7 @@ import { askBmc } from "../probes/mains.ts";
 interface Comparison {
   /** On the monotonic clock. */
   readonly offAt: number;
-  /** The Node as it was read from the API when the power had to be gone. */
+  /** The Node as it was read from the API once `offFor` had passed, by when the power must have been gone. */
   before?: NodeView | undefined;
 }
 
@@ -16,11 +16,14 @@ interface Comparison {
 const renewalMs = 60_000;
 
 export interface FalseOffs {
-  /** One round for a machine whose last stored reading is Off. Returns whether it needs another. */
+  /** Runs one round of the comparison for a machine whose last stored reading is Off. Returns whether another round is needed. */
   compare(machine: string, signal: AbortSignal): Promise<boolean>;
   /** Ends the comparison. */
   forget(machine: string): void;
-  /** Notes how far the disproved BMC of a Ready machine has followed the power since. */
+  /**
+   * For a Ready machine whose BMC has reported a false Off: records that the BMC reads On again, and trusts the BMC once it has followed a
+   * later power cycle.
+   */
   restore(seen: PowerSeen, disproof: Disproof, node: NodeView, signal: AbortSignal): Promise<void>;
 }
 
@@ -55,7 +58,7 @@ export function createFalseOffs(runtime: RuntimeContext, ports: Pick<Ports, "clu
     compare,
     forget: (machine) => void comparisons.delete(machine),
     async restore({ machine, since = "" }, { readsOn }, { bootID: bootId }, signal) {
-      // A run records its switches only when it ends.
+      // A run records its power actions only when it ends, so skip a machine that a run has claimed.
       if (readsOn?.bootId === bootId || (await claims.holder(machine)) || !(await reads(machine, "on", signal))) return;
       const { switched } = await ledger.of(machine);
       const hasFollowed = readsOn !== undefined && (since > readsOn.at || (switched?.at ?? "") > readsOn.at);

@@ -3,7 +3,7 @@ import { bucketCopy, encodeToken, type LedgerEntry, lightsout, type Problem, typ
 import { fenceRecord } from "../fleet/fences.ts";
 import { signalRecord } from "./evidence.ts";
 
-/** Lists the machines that have outlived a proof of off, until they are released from the quarantine that follows. */
+/** Lists the machines that kept running after their BMC had reported Off, until they are released from the quarantine that follows. */
 export function findFalseProofs({ picture }: Pick<RuntimeContext, "picture">, inventory: Inventory): ProblemSource {
   let disproved: readonly string[] | undefined;
   picture.onChange((_, key) => {

@@ -2,7 +2,10 @@ import type { Clock } from "#events";
 
 /** On a busy host a timer may fire this late although the process was not stopped, however short the grace period is. */
 const lateMs = 5000;
-/** From this length on, a gap spans several lease renewals. They show that the process runs, so a late timer is no gap. */
+/**
+ * A gap of this length spans several lease renewals. Each renewal shows that the process is running, so a late timer is not mistaken for a
+ * gap.
+ */
 const longGapMs = 60_000;
 
 /** Notices that this process was stopped, or that its clock was changed, for half of the grace period. */
@@ -11,7 +14,7 @@ export interface GapWatch {
   readonly restMs: number;
   /** Whether a pause since this time on the monotonic clock is a gap. */
   isGapSince(mono: number): boolean;
-  /** What has happened since the last `reset`. */
+  /** The kind of gap since the last `reset`; `undefined` if there was none. */
   find(): "stopped" | "clock-changed" | undefined;
   reset(): void;
 }

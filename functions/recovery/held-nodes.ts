@@ -1,7 +1,7 @@
 import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import { canonical, oneAtATime, type Settings } from "#events";
 
-/** Saves the holds that people set on Nodes, so that they are known while the cluster does not answer. */
+/** Saves the holds that operators set on Nodes, so that they are known while the cluster does not answer. */
 export function createHeldNodes(settings: Settings): (picture: Picture) => Promise<void> | undefined {
   let kept: string | undefined;
   const inTurn = oneAtATime();
@@ -20,7 +20,7 @@ export function createHeldNodes(settings: Settings): (picture: Picture) => Promi
   };
 
   return (picture) => {
-    // Almost every picture is of a cluster without holds.
+    // Fast path: almost always, no Node has a hold and none is saved.
     const hasNoNews = waiting === 0 && kept === canonical([]) && picture.reachable && picture.changed.every(({ hold }) => !hold);
     if (hasNoNews) return undefined;
     waiting += 1;

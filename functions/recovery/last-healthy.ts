@@ -2,13 +2,14 @@ import { createSeenHealthy, forEachConcurrently, type RuntimeContext, type Watch
 
 /** Stored instead of the watch's number for a machine that was switched off on request and has not been healthy since. */
 const offOnRequest = 0;
-/** How often this process confirms in the store that it watches. */
+/** How often this process confirms in the store that it is watching the machines. */
 export const confirmMs = 55_000;
 /** How many machines are stored at the same time. */
 const atOnce = 16;
 
 /**
- * Keeps in the store in which watch each machine was last healthy, so that a loss can be judged after a restart.
+ * Stores the watch in which each machine was last healthy, so that a loss can be judged after Lightsout restarts. A watch is a period in
+ * which Lightsout observed the machines without a long gap.
  *
  * @param healthyAt when this process last saw the machine healthy, on the wall clock
  */
@@ -47,7 +48,7 @@ export function createLastHealthy(
     healthyIn.set(machine, watch);
   };
 
-  /** Why it is unclear how the machine was lost; `undefined` if it is clear. */
+  /** Why the machine's recovery needs approval: it may be off on purpose. `undefined` if there is no such doubt. */
   const doubtOf = (machine: string): string | undefined => {
     if (healthyIn.get(machine) === offOnRequest)
       return "it went down while it was meant to be off, and has not come back since power-on was requested";

@@ -26,21 +26,21 @@ interface Probing {
 }
 
 const probeEveryMs = 3000;
-/** After its first two minutes, a suspect is probed less often, and after ten no longer. */
+/** After its first two minutes, a suspect is probed less often, and after ten minutes the probes stop. */
 const later = { afterMs: 120_000, everyMs: 9000, untilMs: 600_000 };
 const maxSuspects = 32;
 const never = Number.POSITIVE_INFINITY;
-/** A lease is late only if another was renewed this much later. Otherwise the API or the watch may have stalled. */
+/** A lease is late only if another lease was renewed this much later. Otherwise the API or the watch may have stalled. */
 const witnessMs = ({ node }: Lease): number => Math.max(5000, lateMs(node) - 10_000);
 /** A kubelet reports its new boot id at most this long after its first lease. */
 const reportMs = 60_000;
 
-/** What the probes have found about each suspect. It is kept with the renewal after which the machine fell silent. */
+/** What the probes have found about each suspect. `renewedAt` is the machine's last renewal, which identifies the silence. */
 const probeTimers = defineTimers(() => new Map<string, { readonly renewedAt: number; readonly findings: Findings }>());
 
 /**
  * Probes machines whose lease is late, before Kubernetes calls their Nodes Unknown, and reports those whose Nodes stay Ready. It opens no
- * incident. If it fails, machines get their patience.
+ * incident. If this controller fails, machines get their whole grace period.
  */
 export function lateLeasesController(options: {
   cluster: Pick<Cluster, "watch">;
@@ -58,14 +58,17 @@ export function lateLeasesController(options: {
   const { evidence, limits, ports, runtime, tickMs = 1000 } = options;
   const { clock } = runtime;
   const timers = () => leaseTimers(runtime);
-  /** The leases that are not late, by how often they are renewed. Each set is in the order of renewals, so a round reads only its oldest. */
+  /**
+   * The leases that are not late, by how often they are renewed. Each set is in the order of renewals, so a round reads only the oldest
+   * leases.
+   */
   const timely = new Map<number, Set<Lease>>();
   const probing = new Map<string, Probing>();
-  /** Silences that have ended with an unmoved signal. One that a new boot id follows was a kexec. */
+  /** Silences that ended without a change of the boot signal. If a new boot id follows, the silence was a kexec. */
   const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
   let nodes: readonly NodeView[] = [];
   let isResumed = false;
-  /** When the present pause ends, or 0 during a round. A lease of a shorter duration may become late before that. */
+  /** When the current pause ends, or 0 during a round. A lease of a shorter duration may become late before that. */
   let pausesUntil = 0;
 
   const drop = (machine: string): void => {
@@ -109,7 +112,7 @@ export function lateLeasesController(options: {
     timers().newestAt = lease.renewedAt;
   };
 
-  /** Until a lease is late; infinite if that needs the renewal of another lease first. */
+  /** The time until a lease is late; infinite while no other lease has been renewed `witnessMs` after it. */
   const leftMs = (lease: Lease | undefined): number =>
     lease && timers().newestAt - lease.renewedAt >= witnessMs(lease) ? lease.renewedAt + lateMs(lease.node) - clock.mono() : never;
   const untilLateMs = (): number => Math.min(...timely.values().map(([oldest]) => leftMs(oldest)));
@@ -156,18 +159,18 @@ export function lateLeasesController(options: {
     });
   };
 
-  /** The round does not wait for probes, because a silent BMC must not delay the others. */
+  /** The round does not wait for probes, because a silent BMC must not delay the probes of other machines. */
   const startProbes = ({ track }: ControllerContext): void => {
     const now = clock.mono();
-    for (const [machine, one] of probing) {
-      const silentMs = now - one.lease.renewedAt;
+    for (const [machine, probed] of probing) {
+      const silentMs = now - probed.lease.renewedAt;
       if (silentMs > later.untilMs) drop(machine);
-      else if (now >= one.dueAt) {
-        one.dueAt = Number.POSITIVE_INFINITY;
-        void track("probe", (signal) => one.suspect.probe(signal)).then(() => {
-          one.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
-          if (!one.isProvenOff && one.suspect.verdict() === "off") options.onProvenOff();
-          one.isProvenOff = one.suspect.verdict() === "off";
+      else if (now >= probed.dueAt) {
+        probed.dueAt = Number.POSITIVE_INFINITY;
+        void track("probe", (signal) => probed.suspect.probe(signal)).then(() => {
+          probed.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
+          if (!probed.isProvenOff && probed.suspect.verdict() === "off") options.onProvenOff();
+          probed.isProvenOff = probed.suspect.verdict() === "off";
         });
       }
     }

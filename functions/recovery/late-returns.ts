@@ -32,28 +32,39 @@ const talosReadMs = 20_000;
 /** The pause after each attempt that has left the machine out of service. The last one repeats. */
 const pausesMs = [minuteMs, 5 * minuteMs, 30 * minuteMs, 120 * minuteMs, 720 * minuteMs];
 
-/** The run that has left a machine out of service. `lightsout release` ends a hold and a quarantine together, so marks alone count too. */
+/**
+ * The run that has left a machine out of service. `lightsout release` ends a hold and a quarantine together, so a cordon or taint without a
+ * quarantine counts too.
+ */
 function leftBy(entry: LedgerEntry): string | undefined {
   const { quarantine, want } = entry;
   if (quarantine) return quarantine.after === "guard" ? undefined : quarantine.run;
   return want === "off" ? undefined : (setBy(entry, "cordon") ?? setBy(entry, "out-of-service-taint"));
 }
 
-/** Whether the machine's return finishes this run's work. It ends only a quarantine for a timeout: any other needs a person. */
+/**
+ * Whether the machine's return finishes this run's work. A return ends only a quarantine that a timeout has caused; any other quarantine
+ * needs an operator.
+ */
 const awaitsReturn = ({ hasFailedCheck, isRecovery, onlySwitches, timedOutAt }: EndedRun, { quarantine }: LedgerEntry): boolean =>
   timedOutAt ? onlySwitches : isRecovery && !hasFailedCheck && !quarantine;
 
-/** The request to be on that was only partly completed. Its run may have left neither a mark nor a quarantine. */
+/**
+ * The event id of a request for the machine to be on that was only partly completed. Its run may have left neither a mark nor a quarantine.
+ */
 const unfinishedOrder = ({ event, partly, quarantine, want }: LedgerEntry): string | undefined =>
   want === "on" && partly !== undefined && !quarantine ? event : undefined;
 
-/** Whether the boot that was proven off reports again. A Ready condition from before the timeout may only be stale. */
+/** Whether a fenced machine reports again with its old boot id. A Ready condition from before the run ended may just be stale. */
 function hasOutlivedFence({ endedAt, noted }: EndedRun, node: NodeView | undefined): boolean {
   if (!isReporting(node) || !node.outOfService || node.bootID !== noted.bootBefore) return false;
   return node.readySince === undefined || Date.parse(node.readySince) > endedAt;
 }
 
-/** A machine that a run has not switched may return in the same boot, and one that was Ready has shown its new boot already. */
+/**
+ * What the returning machine is compared with. Unless the Node is tainted, no new boot id is required if the run neither switched the
+ * machine nor was a recovery that timed out, or if the Node was already Ready in its new boot.
+ */
 function expectedOf({ hasSwitched, isRecovery, noted, timedOutAt }: EndedRun, node: NodeView): EndedRun["noted"] {
   const wasReady = timedOutAt === "talos" || timedOutAt === "pods";
   const needsBoot = !wasReady && (hasSwitched || (isRecovery && timedOutAt !== undefined));
@@ -70,7 +81,10 @@ async function isStillLate({ noted: { daemonSets, machine }, timedOutAt }: Ended
 
 const isAttempt = ({ event }: RunSummary): boolean => builtinTypeOf(event) === nodeReturnedLate.type;
 
-/** Whether a person has ended an attempt, or another run has found a fault. A quarantine records only its first cause. */
+/**
+ * Whether an operator has ended a `late-return` attempt, or a run has found a fault. The runs must be checked, because a quarantine records
+ * only its first cause.
+ */
 function needsPerson(run: RunSummary): boolean {
   const { code, status } = outcomeOfRun(run) ?? {};
   if (code === "check-failed") return true;
@@ -78,18 +92,18 @@ function needsPerson(run: RunSummary): boolean {
 }
 
 /**
- * Removes what ended runs have left on machines that are back. It starts `late-return` after a recovery, wake or restart, and `untaint`
- * for a machine that has booted but must stay cordoned. Meanwhile it keeps the reason of a quarantine current, so that no view calls such a
- * machine silent.
+ * Removes what ended runs have left on machines that are back. It starts `late-return` after a recovery, wake or restart, and `untaint` for
+ * a machine that has booted but must stay cordoned. Meanwhile it keeps the reason of a quarantine current, so that no view shows a returned
+ * machine as unresponsive.
  */
 export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports: Ports): Controller {
   const { bus, claims, clock, ledger, picture, settings, site } = runtime;
   const { cluster, inventory } = ports;
-  /** By run. The journal of a finished run is read once. */
+  /** The ended runs by id, cached so that the journal of a finished run is read only once. */
   const known = new Map<string, EndedRun | "open" | undefined>();
   /** The runs of unfinished requests, by event. */
   const orders = new Map<string, string | undefined>();
-  /** The boot for which the taint of a run was last to be removed. */
+  /** For each run that has left a taint, the boot id for which `untaint` was last started. */
   const untainted = new WeakMap<EndedRun, string>();
 
   const ended = async (machine: string, run: string | undefined): Promise<EndedRun | undefined> => {
@@ -114,7 +128,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
   };
   const isObserved = async (machine: string): Promise<boolean> => (await trustNow(machine, settings, inventory)).set === "observe";
 
-  /** Why the machine is out of service for more than this run. */
+  /** A reason other than this run for which the machine must stay out of service. */
   const otherCause = async (run: EndedRun, entry: LedgerEntry, node: NodeView): Promise<string | undefined> => {
     const { asleep, machine, oldEtcd, want } = entry;
     // A machine counts as asleep until its wake is verified.
@@ -123,7 +137,8 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     const flash = await ports.restrictions.flashes.of(machine);
     if (setBy(entry, "pending-upgrade") ?? flash?.running ?? flash?.boot) return "it has an unfinished update";
     const cordoning = await ended(machine, setBy(entry, "cordon"));
-    // Whoever requests a start or a restart wants the machine in service. Nobody has requested a recovery.
+    // An operator who requests a power-on or a restart wants the machine in service, so that run may remove the cordon of any run that only
+    // switches power. Nobody requests a recovery, so it may remove only a recovery's cordon.
     if (cordoning && !(run.isRecovery ? cordoning.isRecovery : cordoning.onlySwitches)) return `${cordoning.function} has cordoned it`;
     const hold = await settings.holdOn(inventory.machine(machine), clock.now());
     return hold ? `it is ${holdText(hold)}` : heldByNode(node, clock.now());
@@ -142,7 +157,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     return serves ? undefined : `it is not Ready with ${inventory.machine(machine).gpus} GPUs`;
   };
 
-  /** Starts an attempt if one is due. Otherwise returns why not. */
+  /** Starts a `late-return` run if one is due. Returns why none can start, or `undefined` if one is running now. */
   const attempt = async ({ endedAt, run: recovery }: EndedRun, expected: EndedRun["noted"]): Promise<string | undefined> => {
     const { machine } = expected;
     const recent = await runs.since(endedAt - maxClockSkewMs, machine);
@@ -153,7 +168,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     const [last] = attempts;
     const pauseMs = pausesMs[Math.min(attempts.length, pausesMs.length) - 1] ?? 0;
     const isLateAgain = last !== undefined && (await ended(machine, last.run))?.timedOutAt !== undefined;
-    // An attempt that has only timed out has found no fault, and neither have those before it.
+    // An attempt that has only timed out has found no fault, and neither have the attempts before it.
     const faulty = later.find((run) => needsPerson(run) && (!isAttempt(run) || (run === last && !isLateAgain)));
     const blocking = faulty ?? (last && clock.now() < Date.parse(last.updatedAt) + pauseMs ? last : undefined);
     if (blocking) return `${blocking.function} did not return it to service (${blocking.reason})`;
@@ -184,7 +199,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     orders.get(unfinishedOrder(entry) ?? ""),
   ];
 
-  /** Returns whether something is left that a change of the Node can end. */
+  /** Checks one machine. Returns whether it needs more rounds, because a change of its Node could still end a mark or a quarantine. */
   const check = async (entry: LedgerEntry, node: NodeView | undefined, signal: AbortSignal): Promise<boolean> => {
     const { machine, quarantine } = entry;
     const run = await unfinishedRun(entry);

@@ -2,10 +2,10 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { isPlaceholderUuid, lightsout, listed, type Problem, patienceMs, uuidByteOrders } from "#events";
 
-/** A Node that is still not listed after this long is left out on purpose. `doctor` goes on naming it. */
+/** A Node that is still not in the inventory after this long is assumed to be left out on purpose. `doctor` still reports it. */
 const newForMs = 7 * 86_400_000;
 
-/** One entry for the Nodes that have lately joined the cluster and are no machine of the inventory. */
+/** Reports, as one problem, the Nodes that have recently joined the cluster and belong to no machine of the inventory. */
 export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Inventory, "machines">, now: number): Problem[] {
   const young = nodes.filter(({ createdAt, machine }) => machine === undefined && now - Date.parse(createdAt ?? "") < newForMs);
   if (young.length === 0) return [];

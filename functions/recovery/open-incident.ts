@@ -7,7 +7,7 @@ export interface LastSeen {
   node: NodeView;
   /** When its lease or its report was last seen to change, on the monotonic clock. */
   renewedAt: number;
-  /** Since then it was meant to be down for a time, so its silence counts only from the incident. */
+  /** The machine was expected to be down for some time after `renewedAt`, so its silence counts only from when the incident opens. */
   wasExcused?: boolean;
   /** Its last report has announced a shutdown. */
   isAnnounced?: boolean;
@@ -19,9 +19,10 @@ export interface LastSeen {
 }
 
 /**
- * Opens the incident of a lost machine, with what ran on it and since when it is silent. Returns the open one, if there is one.
+ * Opens the incident of a lost machine, with what ran on it and since when it is silent. If an incident is already open, returns that
+ * incident.
  *
- * @param known.switchedAt when a run last switched the machine, which may be booting since; ISO 8601
+ * @param known.switchedAt when a run last powered the machine on or off, after which it may still be booting; ISO 8601
  */
 export async function openIncident(
   { healthyAt, isAnnounced, machine, node, renewedAt, wasExcused }: LastSeen,

@@ -48,7 +48,7 @@ const areMany = (count: number, inventory: Inventory) => count > Math.max(200, i
 
 const isUnknown = ({ machine, ready }: NodeView) => ready === "unknown" && machine !== undefined;
 
-/** Whether a storm is possible at all. This is asked every few seconds, and usually no machine is lost. */
+/** Whether a mass failure is possible at all. This cheap test runs every few seconds, and usually no machine is lost. */
 export const areSeveralUnknown = (nodes: readonly NodeView[]): boolean => nodes.filter(isUnknown).length > 1;
 
 /** Whether to count a quarantined machine whose Node is Unknown. */
@@ -69,7 +69,7 @@ interface Meant {
   readonly entry: LedgerEntry | undefined;
 }
 
-/** The machines of these Nodes that should be on. Reads only their records, unless they are many. */
+/** The machines of these Nodes that should be on. Reads only those machines' records, unless there are many of them. */
 async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Meant[]> {
   const { clock, inventory, ledger, settings } = sources;
   const pause = createPause();
@@ -84,7 +84,7 @@ async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, co
   const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
   const meant: Meant[] = [];
   for (const [index, [machine, node]] of known.entries()) {
-    // Acts must not wait until thousands of machines are judged.
+    // Yield to the event loop, so that actions do not wait until thousands of machines are judged.
     if (index % 500 === 499) await pause();
     let entry = entryOf.get(machine.name);
     if (entry?.quarantine && isUnknown(node) && (await counts?.(entry))) {
@@ -134,7 +134,7 @@ export async function withFailureTimes(
   const unknownSince = new Map(nodes.filter(isUnknown).map(({ machine, readySince }) => [machine, readySince]));
   const times = outage.lost.map(async ({ name }): Promise<[string, number | undefined]> => {
     const [entry, incident] = await Promise.all([ledger.of(name), incidents.of(name)]);
-    // A failed recovery counts together with any other failure.
+    // A machine whose recovery has just failed gets no time, so it counts as simultaneous with any other failure.
     if (hasJustFailed(entry, clock.now())) return [name, undefined];
     const renewal = lastRenewal(sources, name);
     return [name, failureTime({ renewal, incident, unknownSince: unknownSince.get(name), switchedAt: entry.switched?.at })];
@@ -143,11 +143,11 @@ export async function withFailureTimes(
 }
 
 /**
- * The part of the outage that a broken network may have caused, which is what makes a storm.
+ * The part of the outage that a broken network may have caused, which is what counts towards a mass failure.
  *
  * A machine whose BMC reads Off has lost its power, not its network, so it does not count as lost. Otherwise several such machines would
- * make a storm, and the storm would keep Lightsout from switching them on. A Wake-on-LAN machine that is only silent does count, because a
- * dead switch makes it silent too. A machine that is booting after a blackout does not count either.
+ * count as a mass failure, which would keep Lightsout from powering them on. A Wake-on-LAN machine that is only silent does count, because
+ * a dead switch makes it silent too. A machine that is booting after a blackout does not count either.
  *
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
@@ -171,11 +171,11 @@ async function hasLostPower(machine: Machine, blackout: Blackout | undefined, { 
 }
 
 /**
- * The groups that are in a storm now, as `stormsIn` judges `readCutOff`, but without reading the whole fleet. It reads the machines whose
- * Nodes are Unknown, and then only as many others as prove that a group is large enough for its losses. If the fleet is in a storm, other
- * groups may be missing.
+ * The groups that have a mass failure now, as `stormsIn` judges `readCutOff`, but without reading the whole fleet. It reads the machines
+ * whose Nodes are Unknown, and then only as many other machines as are needed to show that a group is large enough to tolerate its losses.
+ * If the whole fleet has a mass failure, other groups may be missing.
  *
- * @param more with 1, returns the groups that one more lost machine would bring into a storm now
+ * @param more with 1, returns the groups in which one more lost machine would cause a mass failure now
  */
 export async function readStorms(
   nodes: readonly NodeView[],
@@ -193,7 +193,8 @@ export async function readStorms(
   const others = nodes.filter((node) => !isUnknown(node));
   const unread = new Map(withMachines(others, inventory));
   for (let each = 8; ; each *= 2) {
-    // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
+    // A larger group tolerates more losses. A mass failure is certain if it remains even when all unread machines count towards the group's
+    // size, and possible if it exists only without them.
     const certain = stormsIn({ ...outage, meant: [...meant, ...unread.keys()] }, limits, oneMoreAt);
     const possible = stormsIn({ ...outage, meant }, limits, oneMoreAt).filter((group) => !certain.includes(group));
     if (certain.includes(fleet) || possible.length === 0) return certain;
@@ -227,7 +228,7 @@ async function isDownOnRequest({ entry, machine: { name }, node }: Meant, source
   if (!holder || !spec) return false;
   if (spec.acts.some((verb) => disrupts({ function: spec, verb }))) return true;
   if (!spec.acts.some(switchesOn)) return false;
-  // The ledger learns of a power-on only when its run ends.
+  // The ledger records a power-on only when its run ends, so read the run's summary.
   const { switched } = (await createRuns(store).get(holder.run, name)) ?? {};
   return switched ? isBooting(switched) : entry?.before?.want === "off";
 }

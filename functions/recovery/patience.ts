@@ -5,25 +5,25 @@ import { learnPatience } from "./rules/patience.ts";
 
 type Records = ReadonlyMap<string, { readonly value: unknown }>;
 
-/** What the file says about how long a machine takes. Defaults are absent. */
+/** The times that `lightsout.yaml` sets for a machine. A time that is left at its default is absent. */
 export interface WrittenTimes {
   readonly patience?: Duration | undefined;
   readonly bootTime?: Duration | undefined;
 }
 
-/** Returns the same inventory, but a machine without a written `patience` has the one that its boots call for. */
+/** Returns the same inventory, but a machine without a configured `patience` gets a grace period that is learned from its boots. */
 export function withLearnedPatience(
   inventory: Inventory,
   { picture }: Pick<RuntimeContext, "picture">,
   writtenOf: (machine: string) => WrittenTimes | undefined,
 ): Inventory {
-  /** `patience` cannot wait for the store, so it reads the records that the picture has. */
+  /** `patience` is synchronous, so it reads these copies of the fleet picture's records instead of the store. */
   let known: readonly [seen: BucketCopy<"seen">, settings: Records] | undefined;
   const load = async () => {
     known = await Promise.all([bucketCopy(picture, "seen"), picture.records("settings")]);
   };
   picture.onChange((_, key) => {
-    // The next change, or the next recovery, tries again.
+    // If loading fails, the next change or the next recovery tries again.
     if (!known || /^(boots|drill|hardware)\./.test(key)) load().catch(() => undefined);
   });
   const isLearned = (name: string) => writtenOf(name)?.patience === undefined;

@@ -24,8 +24,8 @@ import { clusterDown } from "./cluster-down.ts";
 const missingMs = 60_000;
 
 /**
- * Deletes cordons and taints from the ledger that a run of ours left behind and that a person has since removed, for example with `kubectl
- * uncordon`.
+ * Deletes cordons and taints from the ledger that a run of ours left behind and that an operator has since removed, for example with
+ * `kubectl uncordon`.
  */
 function createMarkCleanup(
   runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture" | "site">,
@@ -63,7 +63,7 @@ function createMarkCleanup(
 
 /** Machines that are meant to serve and that no recovery will bring back by itself. */
 interface Overlooked {
-  /** Machines that have served and whose Node somebody has deleted, so nobody can see whether they are lost. */
+  /** Machines that were once healthy and whose Node somebody has deleted, so Lightsout cannot detect their failure. */
   readonly deleted: readonly { readonly machine: string }[];
   /** Machines that were lost before Lightsout ever saw them healthy. */
   readonly neverServed: readonly { readonly machine: string }[];
@@ -95,7 +95,7 @@ function findOverlooked(
     const gone = [...served].filter((machine) => !there.has(machine) && placeOf(machine));
     const [deleted, neverServed] = await Promise.all([
       filterAsync(gone, isUnattended),
-      // A machine that is off, or only seems off, has an entry that says so.
+      // A machine that is off, or only seems off, is already reported by another problem.
       filterAsync(unreachable, async (machine) => !(await offSince(store, machine)) && (await isUnattended(machine))),
     ]);
     return { deleted: deleted.map((machine) => ({ machine })), neverServed: neverServed.map((machine) => ({ machine })) };

@@ -24,8 +24,9 @@ const everyMs = 5000;
 const readsOff = (seen: PowerSeen | undefined): boolean => seen?.state === "off" && !seen.unproven && !seen.silent;
 
 /**
- * Checks proofs of off against the Nodes, whether or not a run is open. It disproves a BMC that reads Off while the lease is renewed, and a
- * fence whose machine returns with its old boot id. It asks a BMC only when the Node of such a machine has changed.
+ * Checks that machines which count as off really are off, whether or not a run is open. It distrusts a BMC that reads Off while the machine
+ * renews its lease, and quarantines a fenced machine that returns with its old boot id. It queries a BMC only when the Node of such a
+ * machine has changed.
  */
 export function proofsController(options: {
   cluster: Pick<Cluster, "watch">;
@@ -40,13 +41,16 @@ export function proofsController(options: {
   /** The machines that read Off, are fenced, or have a disproved BMC. */
   const watched = new Set<string>();
   const due = new Set<string>();
-  /** Those of `watched` that have renewed their lease. A machine that is really off costs no reading. */
+  /** The machines in `watched` that have renewed their lease. A machine that is really off renews none, so its BMC is not queried. */
   const renewed = new Set<string>();
-  /** By machine. Each test belongs to the fence of one run. */
+  /** The test for whether the old boot still runs, by machine. Each test belongs to the fence of one run. */
   const oldBoots = new Map<string, { readonly run: string; readonly runs: (node: NodeView) => boolean }>();
   let isScanned = false;
 
-  /** The quarantine keeps the problem listed until a person releases the machine. It must not stop a run halfway. */
+  /**
+   * Quarantines a machine that kept running after it was fenced, which keeps the problem listed until an operator releases the machine.
+   * Returns false while a run has claimed the machine, because a quarantine must not stop a run halfway.
+   */
   const quarantine = async (machine: string, { run }: Fence): Promise<boolean> => {
     if (await claims.holder(machine)) return false;
     const since = new Date(clock.now()).toISOString();
@@ -62,7 +66,7 @@ export function proofsController(options: {
     if (!node) return false;
     const settle = (next: Fence | null) => fenceRecord.change(store, machine, (now) => (now?.run === fence.run ? next : undefined));
     if (node.bootID !== fence.bootId) {
-      // The watch may be behind the run that has set the fence.
+      // The watch may lag behind the run that has set the fence, so confirm the boot id with the API.
       if ((await ports.cluster.node(machine))?.bootID === fence.bootId) return true;
       await settle(null);
       return false;

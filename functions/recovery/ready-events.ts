@@ -29,14 +29,14 @@ export function createReadyEvents(
   /** Machines that are Ready, but whose return is not yet published. */
   const unpublished = new Map<string, { readonly node: NodeView; readonly isFirst: boolean }>();
 
-  /** All workers that see the same change give its event the same id. */
+  /** All Lightsout instances that see the same change give its event the same id. */
   const idOf = (what: string, machine: string, { bootID, readySince }: NodeView) =>
     stableId(what, machine, bootID, readySince ?? clock.now());
 
   /**
    * Publishes the returns of machines and ends their incidents. If the store refuses one, the next check tries again, because the incident
-   * must not stay open. A machine that was Ready when this process first saw it may have returned while nobody watched. That is published
-   * only if it was lost, or if a run waits for it.
+   * must not stay open. A machine that was Ready when this process first saw it may have returned while nobody watched. Such a return is
+   * published only if the machine was lost, or if a run waits for it.
    */
   const publishReturns = async () => {
     const returned = [...unpublished];
@@ -48,7 +48,7 @@ export function createReadyEvents(
     }
     const publish = async ([machine, entry]: (typeof returned)[number]) => {
       const { isFirst } = entry;
-      // After this process was paused, it receives what happened meanwhile. The machine may have been lost again since.
+      // Read the Node again: a process that was paused receives old changes, and the machine may have been lost again since.
       const now = !isFirst || awaited.has(machine) ? await cluster.node(machine) : undefined;
       if (now?.ready === "true") {
         const incident = await runtime.incidents.of(machine);

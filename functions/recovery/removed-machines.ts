@@ -2,8 +2,9 @@ import { type Controller, type Incident, type RuntimeContext, shareOf } from "#e
 import type { Ports } from "../define.ts";
 
 /**
- * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all workers know
- * the same machines: one that still knows the machine would open a new incident, for which the machine could be power-cycled again.
+ * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all Lightsout
+ * instances know the same machines: an instance that still knows the machine would open a new incident, for which the machine could be
+ * power-cycled again.
  */
 export function removedMachinesController(
   { clock, incidents, log, picture, store, worker }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture" | "store" | "worker">,

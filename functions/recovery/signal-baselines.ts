@@ -12,10 +12,13 @@ import {
 import type { ProbePorts } from "../probes/lost.ts";
 import { type Evidence, signalRecord } from "./evidence.ts";
 
-/** A stage can still advance soon after a boot. Later, only a cleared log or a restart of the BMC changes the signal. */
+/**
+ * When to read the signal again. A signal of the kind `stage` can still advance soon after a boot. Later, only a cleared log or a restart
+ * of the BMC changes the signal.
+ */
 const againMs = { first: 120_000, later: 3_600_000 };
 
-/** Stores the boot signal of each calibrated machine while it serves: after each boot, and then hourly. */
+/** Stores the boot signal of each calibrated machine while it is in service: after each boot, and then hourly. */
 export function signalBaselinesController(options: {
   cluster: Pick<Cluster, "watch">;
   runtime: RuntimeContext;
@@ -31,7 +34,7 @@ export function signalBaselinesController(options: {
   const onPicture = ({ changed }: Picture, wake: () => void): void => {
     const wasIdle = due.size === 0;
     for (const { bootID: bootId, machine, ready, unschedulable } of changed) {
-      // A drill stores its calibration before it uncordons.
+      // Skipping cordoned Nodes is safe, because a drill stores its calibration before it uncordons the Node.
       if (machine === undefined || ready !== "true" || unschedulable) continue;
       const planned = next.get(machine);
       if (planned?.bootId === bootId && clock.mono() < planned.at) continue;

@@ -2,7 +2,9 @@ import { bucketCopy, lightsout, listed, type Problem, type RuntimeContext, type 
 import { healthRecord } from "../diagnosis/records.ts";
 import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../rules/storms.ts";
 
-/** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */
+/**
+ * Describes a mass failure, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network.
+ */
 export async function stormProblem(
   { calm, group }: Storm,
   outage: Outage,
@@ -49,7 +51,8 @@ export async function stormProblem(
       hands: `Check the switches and the power that these machines share${ifAlive}`,
     };
   }
-  // This entry replaces their own, and checking a kubelet does not help them.
+  // Name the machines whose Talos is silent: this problem replaces their own problems, and the advice about kubelets does not apply to
+  // them.
   const silent = machines.filter((machine) => (talosOf(machine) ?? "silent") === "silent");
   const ifSilent = silent.length > 0 ? `. Check the consoles, network and power of the unresponsive machines: ${listed(silent)}` : "";
   return {

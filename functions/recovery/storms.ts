@@ -10,8 +10,8 @@ import { stormProblem } from "./storm-problem.ts";
 const apartMs = 10_000;
 
 /**
- * Keeps the storms in the store up to date, and reports each to people, with what its machines have in common. Every worker may do this at
- * the same time. While the cluster's API does not answer, nothing changes.
+ * Keeps the stored mass failures (storms) up to date, and reports each one with what its machines have in common. Every Lightsout instance
+ * may do this at the same time. While the cluster's API does not answer, nothing changes.
  */
 export function stormsController(options: {
   cluster: Pick<Cluster, "watch">;
@@ -24,7 +24,7 @@ export function stormsController(options: {
   const storms = createStorms(store);
   const sources = { ...runtime, inventory };
   let lookedAt = Number.NEGATIVE_INFINITY;
-  /** Whether the store may hold a storm, as of the last check. */
+  /** Whether the store may hold a mass failure, as of the last check. */
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {
@@ -34,14 +34,14 @@ export function stormsController(options: {
     const seen = stormsIn(outage, limits);
     if (seen.length === 0 && !mayHoldStorms) return;
     const before = await storms.all();
-    // The fleet picture may lag, so the store itself must confirm that a storm is over.
+    // The fleet picture may lag, so the store itself must confirm that a mass failure is over.
     const ends = before.some(({ calm, group }) => calm === undefined && !seen.includes(group));
     const groups = ends ? [...new Set([...seen, ...(await readStorms(nodes, sources, limits))])] : seen;
-    // A storm that has turned out to be a blackout needs no cooldown, because the network has not failed.
+    // A mass failure that has turned out to be a blackout needs no cooldown, because the network has not failed.
     const cooldownMs = (await blackoutRecord.inPicture(runtime.picture))?.confirmed ? 0 : limits.cooldownMs;
     const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), cooldownMs);
     const after = next(before);
-    // Report to people before writing the storms: if this worker dies in between, another one reports them again.
+    // Report the mass failures before storing them: if this instance dies in between, another instance reports them again.
     const reported = reportedOf(after);
     for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
     for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, runtime)));
@@ -58,7 +58,7 @@ export function stormsController(options: {
     watch: ({ wake }) =>
       options.cluster.watch((picture) => {
         latest = picture;
-        // The last Nodes to become Unknown are followed by no renewal that would start a check.
+        // When the last Nodes become Unknown, no lease renewal follows that would trigger a check, so check at once.
         if (isResting && picture.changed.some(({ ready }) => ready === "unknown")) lookedAt = Number.NEGATIVE_INFINITY;
         if (!picture.reachable || clock.mono() - lookedAt < apartMs) return;
         lookedAt = clock.mono();
@@ -76,7 +76,7 @@ export function stormsController(options: {
 
 const idOf = (group: string) => problemId({ kind: "storm", subject: group });
 
-/** One entry for one outage: a storm of the whole fleet is not reported again for each switch. */
+/** Reports one problem per outage: a mass failure of the whole fleet is not reported again for each switch. */
 const reportedOf = (storms: readonly Storm[]): readonly Storm[] => {
   const ofFleet = storms.filter(({ group }) => group === fleet);
   return ofFleet.length > 0 ? ofFleet : storms;

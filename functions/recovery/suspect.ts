@@ -8,11 +8,11 @@ import { hasMoved, maxGapMs, type Verdict } from "./rules/evidence.ts";
 export interface Suspicion {
   readonly machine: string;
   readonly renewedAt: number;
-  /** Whether a proof of off ends its patience. */
+  /** Whether the grace period ends early if the BMC proves that the machine is off. */
   readonly mayBeOff: boolean;
-  /** Its calibrated signal, and the value of that while it served. */
+  /** The machine's calibrated boot signal, and its value while the machine was healthy. */
   readonly boot: { readonly kind: BootSignalKind; readonly baseline: BootSignals } | undefined;
-  /** The earliest time for a cut; `undefined` if it must not be cut early. */
+  /** The earliest time for a forced power-off; `undefined` if the machine must get its whole grace period. */
   readonly cutAt: number | undefined;
 }
 
@@ -31,13 +31,13 @@ export interface Findings {
 /** A suspect, as its controller sees it. */
 export interface ProbedSuspect extends Suspect {
   readonly findings: Findings;
-  /** Reads its BMC and looks for signs of life. */
+  /** Reads the machine's BMC and looks for signs of life. */
   probe(signal: AbortSignal): Promise<void>;
-  /** Its longest silence, if its signal has certainly not moved. */
+  /** The machine's longest silence, if its boot signal has certainly not changed. */
   unsignalledMs(): number | undefined;
 }
 
-/** Collects the evidence about one silence. A doubt is never withdrawn: the machine then gets its patience. */
+/** Collects the evidence about one silence. Once the boot signal is in doubt, it stays in doubt, and cannot shorten the grace period. */
 export function createSuspect(
   { boot, cutAt, machine, mayBeOff, renewedAt }: Suspicion,
   ports: ProbePorts,
@@ -69,7 +69,7 @@ export function createSuspect(
       return { state, moved: now && hasMoved(boot.kind, boot.baseline, now) };
     });
     const { moved, state } = typeof read === "string" ? {} : read;
-    // Only a stage can return to its old value, so only there the time of the reading itself can hide a restart.
+    // Only a `stage` signal can return to its old value, so only for that kind does the duration of the reading count towards the gap.
     const hasGap = (boot?.kind === "stage" ? clock.mono() : startedAt) - found.readAt > maxGapMs;
     found.readAt = clock.mono();
     if (hasGap || state !== "off") found.offSince = undefined;
@@ -83,7 +83,7 @@ export function createSuspect(
     if (found.hasUpdate || !found.isSilent || clock.mono() - found.readAt > maxGapMs) return undefined;
     if (found.offSince !== undefined)
       return mayBeOff ? { verdict: "off", inMs: found.offSince + milliseconds(offFor) - found.readAt } : undefined;
-    // A machine that has answered since its last lease may be shutting down in order, or be in a kexec.
+    // A machine that has answered since its last lease may be shutting down gracefully, or be in a kexec.
     if (cutAt === undefined || found.signalIs === "unknown" || found.aliveAt !== renewedAt) return undefined;
     if (found.signalIs === "moved" && !cutRestarting) return undefined;
     return { verdict: found.signalIs === "moved" ? "restarting" : "hung", inMs: cutAt - clock.mono() };
@@ -104,9 +104,9 @@ export function createSuspect(
       return verdict();
     },
     async probe(signal) {
-      // Updates take several requests, so the first reading of the signal does not wait for them.
+      // Checking for firmware updates takes several requests, so the first reading of the signal skips that check.
       await readBmc(found.hasUpdate === undefined && found.readAt !== renewedAt, signal);
-      // Silence takes seconds to observe, and a run observes it again before each act.
+      // Probing for signs of life takes seconds, so skip it if it cannot lead to a new verdict. A run probes again before each action.
       if (found.offSince === undefined ? found.signalIs === "unknown" : found.isSilent) return;
       const signs = await answerOrReason(() => ports.os.signsOfLife(machine, signal));
       found.isSilent = typeof signs !== "string" && signs.length > 0 && !signs.some(({ answered, refused }) => answered || refused);

@@ -7,13 +7,13 @@ import type { Evidence } from "./evidence.ts";
 import { type Calibration, canMove, hungAfterMs, validCalibration } from "./rules/evidence.ts";
 import type { Suspicion } from "./suspect.ts";
 
-/** How long after its last lease a calibrated machine may be cut. A written patience is a minimum. */
+/** How long after its last lease a calibrated machine may be forced off. A configured `patience` is the minimum. */
 export async function cutAfterMs(machine: string, calibration: Calibration, { inventory }: Pick<Ports, "inventory">): Promise<number> {
   const isLearned = await inventory.learnPatience?.(machine);
   return Math.max(hungAfterMs(calibration), isLearned ? 0 : milliseconds(inventory.patience(machine)));
 }
 
-/** Finds out which fast paths are open to a machine whose lease is late; `undefined` if probing it would show nothing of use. */
+/** Determines which evidence may shorten the grace period of a machine whose lease is late; `undefined` if probing it would be useless. */
 export async function suspicionOf(
   { machine, node, renewedAt, wasSeenRenewed }: Lease,
   nodes: readonly NodeView[],
@@ -27,7 +27,8 @@ export async function suspicionOf(
   const isDisproved = record.isDisproved || (await powerRecord.get(runtime.store, machine))?.disproved !== undefined;
   const calibration = validCalibration(record, { ...(await readFirmware(runtime.store, machine)), memory: node.memory });
   const boot = calibration && wasSeenRenewed && baseline?.bootId === node.bootID ? { kind: calibration.signal, baseline } : undefined;
-  // An expected silence is only measured, because it may be a kexec.
+  // If the silence is expected or the BMC is distrusted, the grace period is not shortened. The silence is still measured, because it may
+  // be a kexec.
   if (isDisproved || isShuttingDown(node) || (node.unschedulable && !hasEvictionCordon(node, runtime.site)))
     return boot && { machine, renewedAt, boot, mayBeOff: false, cutAt: undefined };
 

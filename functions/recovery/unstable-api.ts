@@ -7,7 +7,10 @@ type Instance = Pick<RuntimeContext, "clock" | "picture">;
 interface Interruptions {
   /** The grace period that began last, while the API answers. */
   running?: { readonly since: number; readonly until: number } | undefined;
-  /** When the first interrupted grace period began, and when the latest ones were interrupted. A grace period that ends clears this. */
+  /**
+   * When the first interrupted grace period began, and when the latest ones were interrupted. A grace period that runs to its end clears
+   * this.
+   */
   series?: { readonly since: number; readonly graceMs: number; readonly latest: readonly number[] } | undefined;
 }
 

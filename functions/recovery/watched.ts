@@ -6,13 +6,13 @@ import type { LastSeen } from "./open-incident.ts";
 export interface Watched extends LastSeen {
   ready: NodeView["ready"];
   /**
-   * The open incident that this process has found, and whether it has seen the machine healthy since then. `incident` also says whether a
-   * person has ended the recovery. Times are not compared, because the clocks of workers differ.
+   * The open incident that this process has found, and whether it has seen the machine healthy since then. `incident` also says whether an
+   * operator has ended the recovery. Times are not compared, because the clocks of Lightsout instances differ.
    */
   loss?: { readonly incident: string; readonly returned: boolean };
   /** There is no loss to report until the machine is seen healthy again. */
   settled: boolean;
-  /** When to check the machine again while it is gone. */
+  /** When to check the machine again while it is unresponsive. */
   checkAt: number;
 }
 
@@ -21,7 +21,7 @@ export interface LossTimers {
   readonly watched: Map<string, Watched>;
   /** Since when the cluster has been visible without a break; `undefined` while the API does not answer. */
   seeingSince?: number | undefined;
-  /** When the detection last worked. */
+  /** When the detection last ran. */
   lookedAt: number;
 }
 

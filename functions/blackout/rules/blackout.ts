@@ -1,22 +1,23 @@
-// When a site has lost power. Silent BMCs only raise the suspicion, because a failed network looks the same. BMCs that report Off confirm it.
+// Decides whether a site has lost power. Unresponsive BMCs only make a blackout suspected, because a failed network looks the same. BMCs
+// that report Off confirm it.
 import { minuteMs, type PowerSeen } from "#events";
 
 /** A power failure of the site. Times are wall clock milliseconds. */
 export interface Blackout {
   /** When the first of its machines was found off or silent. */
   readonly since: number;
-  /** While it is only suspected: since when most machines are no longer off or silent. */
+  /** While the blackout is only suspected: since when most machines are no longer off or silent. */
   readonly easedAt?: number;
-  /** Absent while it is only suspected. Machines may be booting for `bootMs` after `startedAt`, the last sign of a start. */
+  /** Absent while the blackout is only suspected. Machines may be booting for `bootMs` after `startedAt`, the last sign of a start. */
   readonly confirmed?: { readonly startedAt: number; readonly bootMs: number };
 }
 
 /** A machine whose power can be read. */
 export interface Witness {
   readonly power: PowerSeen | undefined;
-  /** It is meant to serve, nobody has restricted it, and no run has powered it off. */
+  /** The machine is meant to be in service, nobody has restricted it, and no run has powered it off. */
   readonly isExpected: boolean;
-  /** Its Node is Ready. Without a Node, it is on. */
+  /** The machine's Node is Ready. A machine without a Node only has to be on. */
   readonly serves: boolean;
   readonly bootMs: number;
 }
@@ -33,14 +34,14 @@ export const blackoutReason = "the site lost power. To start its machines in ord
 
 const timeOf = (iso: string | undefined): number => Date.parse(iso ?? "") || 0;
 
-/** Whether the BMC or the outlets report Off now, and can be believed. */
+/** Whether the BMC or the outlets report Off now, and that reading is trusted. */
 export const readsOff = (power: PowerSeen | undefined): boolean =>
   power?.state === "off" && !power.silent && !power.unproven && !power.disproved;
 
 /** Whether the machine may have no power: it seems off, or its BMC does not respond. A BMC that rejects the login has power. */
 export const seemsDark = ({ silent, state }: PowerSeen): boolean => (silent ? (silent.cause ?? "silence") === "silence" : state === "off");
 
-/** Whether the blackout explains that a machine does not serve: the machine is not known to be on, or may still be booting. */
+/** Whether the blackout explains why a machine is not in service: the machine is not known to be on, or may still be booting. */
 export function isInBlackout({ confirmed }: Blackout, power: PowerSeen | undefined, now: number): boolean {
   if (!confirmed) return false;
   return !power || seemsDark(power) || Math.abs(now - confirmed.startedAt) < confirmed.bootMs;
@@ -50,7 +51,7 @@ export function isInBlackout({ confirmed }: Blackout, power: PowerSeen | undefin
 export const mayBeConfirmed = (blackout: Blackout | undefined, offAt: number | undefined, now: number): boolean =>
   blackout !== undefined && !blackout.confirmed && Math.abs(now - (offAt ?? now)) < confirmMs;
 
-/** Since when most of the witnesses have been dark, if they became so together. */
+/** Since when most of the machines have been off or silent, if they all failed within `togetherMs`. */
 function darkTogetherSince(witnesses: readonly Witness[]): number | undefined {
   const times = witnesses
     .flatMap(({ isExpected, power, serves }) =>

@@ -1,12 +1,12 @@
-// Judging control planes without the Kubernetes API.
+// Rules for judging control planes without the Kubernetes API.
 import { listed } from "#events";
 
 /** What one control plane has answered. */
 export interface MemberSeen {
   readonly machine: string;
-  /** `unknown`: it has no known address, so its silence proves nothing. */
+  /** `unknown`: the machine has no known address, so its silence proves nothing. */
   readonly is: "answering" | "silent" | "unknown";
-  /** Its kernel may still run. */
+  /** The machine refuses connections, so its kernel may still be running. */
   readonly refusesConnections: boolean;
   /** Both are false if its etcd member does not answer. */
   readonly hasLeader: boolean;
@@ -18,7 +18,7 @@ export interface QuorumSeen {
   readonly apiAnswers: boolean;
 }
 
-/** What shows that etcd has its quorum; `undefined` if nothing does. */
+/** The evidence that etcd has its quorum; `undefined` if there is none. */
 function signOfQuorum({ apiAnswers, members }: QuorumSeen): string | undefined {
   if (apiAnswers) return "the Kubernetes API responds";
   const led = members.find(({ hasLeader }) => hasLeader);
@@ -33,7 +33,7 @@ export function whyNeedless(machine: string, seen: QuorumSeen): string | undefin
 
 /**
  * The control planes that confirm a lost quorum, in words. An etcd that has restarted may serve no request until it has seen a quorum, so
- * for a restarted machine it is enough that it answers.
+ * for a restarted machine it is enough that the machine responds.
  *
  * @param restarted the machines that were power-cycled in this outage
  */
@@ -44,25 +44,25 @@ export function memberWitness({ members }: QuorumSeen, restarted: readonly strin
   return back && `${back.machine} responds after its power cycle, and reports no etcd leader`;
 }
 
-/** The question of `quorum-lost`. It must not be renamed: guards look it up in the journal of that run. */
+/** The approval request of `quorum-lost`. Its step must not be renamed: guards look it up in the journal of that run. */
 export const quorumApproval = { function: "quorum-lost", asked: "approve the power cycles" };
 
 /** The step of `quorum-lost` that starts the run for a machine. */
 export const childStepOf = (machine: string): string => `recover ${machine}`;
 
-/** The plan of that question: by machine, what guards have asked about, in the format of `approvalItems`. */
+/** The plan of the approval request. `covers` lists, by machine, what the guards need approved, in the format of `approvalItems`. */
 export type QuorumPlan = { readonly machines: readonly string[]; readonly covers: Readonly<Record<string, readonly string[]>> };
 
-/** The things that an approval of a guard's question covers. */
+/** The items that are covered when an operator approves a guard's approval request. */
 export const approvalItems = (
   guard: string,
   { about, reason }: { readonly about?: readonly string[]; readonly reason: string },
 ): string[] => (about ?? [reason]).map((thing) => `${guard}: ${thing}`);
 
-/** The name under which the guard `quorum-loss` asks about a machine whose BMC reads Off. */
+/** The name under which the guard `quorum-loss` requests approval for a machine whose BMC reads Off. */
 export const offDoubt = "off";
 
-/** The question of `quorum-lost`. Machines that are off need no power cycle. */
+/** The text of the approval request of `quorum-lost`. Machines that are off need only a power-on, not a power cycle. */
 export function quorumQuestion({ covers, machines }: QuorumPlan): string {
   const areOff = machines.every((machine) => covers[machine]?.includes(`quorum-loss: ${offDoubt}`));
   const names = machines.join(", ");

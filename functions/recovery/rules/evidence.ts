@@ -1,17 +1,20 @@
-// When evidence may replace a silent machine's patience.
+// Rules for when evidence from the BMC may end a silent machine's grace period early.
 import type { NodeView, PodView } from "#adapters/cluster/port.ts";
 import type { BootSignalKind, BootSignals } from "#adapters/power/port.ts";
 import { type BootHardware, beforeBootMs, isSameHardware, margin } from "./patience.ts";
 
-/** `off`: its BMC proves that. `hung`: its boot signal has not moved. `restarting`: it has, and the machine has `cutRestarting`. */
+/**
+ * `off`: the BMC proves that the machine is off. `hung`: the machine's boot signal has not changed. `restarting`: the signal has changed,
+ * and `cutRestarting` is set for the machine.
+ */
 export type Verdict = "off" | "hung" | "restarting";
 
 /** What a drill has learned about a machine's boot signal. */
 export type Calibration = {
   readonly signal: BootSignalKind;
-  /** From the last sign of life until the signal moved. */
+  /** The time from the last sign of life until the signal changed. */
   readonly delayMs: number;
-  /** The longest restart that did not move the signal. */
+  /** The longest restart that did not change the signal. */
   readonly kexecMs: number;
   readonly firmware: string;
   readonly hardware: BootHardware;
@@ -22,9 +25,12 @@ export interface SignalRecord {
   readonly calibration?: Calibration;
   /** Why the last drill calibrated nothing. */
   readonly whyNot?: string;
-  /** The machine has outlived a proof of off. No fast path applies until its next drill. */
+  /** The machine kept running after its BMC had reported Off. Evidence does not shorten its grace period until its next drill. */
   readonly isDisproved?: true;
-  /** The signal while this boot served. A restart can move it before the lease is late. */
+  /**
+   * The signal's value while the machine was healthy in this boot. It is stored in advance, because a restart can change the signal before
+   * the lease is late.
+   */
   readonly baseline?: BootSignals & { readonly bootId: string };
 }
 
@@ -32,10 +38,10 @@ export interface SignalRecord {
 export const renewalMs = (node: Pick<NodeView, "leaseSeconds"> | undefined): number => (node?.leaseSeconds || 40) * 250;
 /** How long after its last renewal a lease is late. */
 export const lateMs = (node: Pick<NodeView, "leaseSeconds"> | undefined): number => renewalMs(node) + Math.max(5000, renewalMs(node) / 2);
-/** A longer pause between two readings could hide a restart. So a signal must stay moved for this long to be calibrated. */
+/** A longer pause between two readings could hide a restart. So a signal must stay changed for this long to be calibrated. */
 export const maxGapMs = 20_000;
 
-/** How long after its last lease a machine with an unmoved signal counts as hung. */
+/** How long after its last lease a machine with an unchanged boot signal counts as hung. */
 export const hungAfterMs = ({ delayMs, kexecMs }: Pick<Calibration, "delayMs" | "kexecMs">): number =>
   Math.ceil(Math.max(60_000, beforeBootMs + margin * delayMs, margin * kexecMs));
 
@@ -45,10 +51,10 @@ export function validCalibration({ baseline, calibration }: SignalRecord, now: B
   return !baseline || baseline.firmware === calibration.firmware ? calibration : undefined;
 }
 
-/** Some BMCs compute their start from their uptime, so it varies a little. */
+/** Some BMCs compute their start time from their uptime, so that time varies a little. */
 const startJitterMs = 30_000;
 
-/** Whether a signal has moved; `undefined` if it is missing, the BMC has restarted, or firmware has changed. */
+/** Whether a boot signal has changed; `undefined` if it is missing, the BMC has restarted, or firmware has changed. */
 export function hasMoved(kind: BootSignalKind, before: BootSignals, now: BootSignals): boolean | undefined {
   const isSameBmc = before.firmware === now.firmware && Math.abs((before.bmcStartedAt ?? 0) - (now.bmcStartedAt ?? 0)) <= startJitterMs;
   if (!isSameBmc || before.values[kind] === undefined || now.values[kind] === undefined) return undefined;
@@ -77,7 +83,7 @@ export function createOldBootTest(): (node: NodeView) => boolean {
 export const withLateAsUnknown = (nodes: readonly NodeView[], late: ReadonlySet<string> | undefined): readonly NodeView[] =>
   late?.size ? nodes.map((node) => (late.has(node.machine ?? "") && node.ready !== "unknown" ? asUnknown(node) : node)) : nodes;
 
-/** The time of the Node's present condition would date the failure too early. */
+/** Drops `readySince`, because the time of the Node's current condition would date the failure too early. */
 const asUnknown = ({ readySince: _, ...node }: NodeView): NodeView => ({ ...node, ready: "unknown" });
 
 /** Whether a pod would start elsewhere once its machine is fenced. */

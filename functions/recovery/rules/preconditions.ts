@@ -1,4 +1,5 @@
-// What keeps a silent machine from counting as lost, before any guard is asked. A recovery judges fresh readings, and readiness stored ones.
+// The preconditions for treating a silent machine as lost, which are checked before any guard. A recovery applies them to fresh readings,
+// and readiness to stored readings.
 import type { Activity } from "#adapters/power/port.ts";
 import type { ReasonKey } from "../../readiness/rules/reasons.ts";
 
@@ -9,7 +10,7 @@ export interface Hindrance {
 }
 
 /**
- * What the BMC's activity says against a power cycle.
+ * Why the activity that the BMC reports rules out a power cycle; `undefined` if it does not.
  *
  * @param activity the reading, or why there is none
  * @param mayCutBoot evidence allows interrupting a boot

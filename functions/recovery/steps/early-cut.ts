@@ -11,8 +11,8 @@ const revoked: Observation = {
 };
 
 /**
- * The same steps, but a cut before the end of the grace period needs a new reading of the BMC that still justifies it. Otherwise the
- * machine gets its whole grace period.
+ * Wraps `step` so that a forced power-off before the end of the grace period needs a new reading of the BMC that still justifies it.
+ * Otherwise the machine gets its whole grace period.
  */
 export function whileEvidenceHolds(
   machine: string,
@@ -24,11 +24,11 @@ export function whileEvidenceHolds(
   const { history } = ports;
   const mayCut = async (signal: AbortSignal): Promise<boolean> => {
     const suspect = history.evidence.suspects.get(machine);
-    // A machine that was off needs a cut only if somebody has switched it on since.
+    // A machine that was off needs a forced power-off only if somebody has powered it on since.
     const verdict = early === "off" ? undefined : await suspect?.recheck(signal);
     if (verdict === "hung" || verdict === "restarting") return true;
     if (history.now() < patientUntil) return false;
-    // Once a start is recorded, the guard `lost` decides at the gate whether its grace period is over.
+    // Once a boot is recorded, the guard `lost` decides immediately before the request whether the grace period for that boot is over.
     return (early !== "off" && !suspect?.hasRestarted()) || (await noteMark(machine, {}, ports))?.started !== undefined;
   };
   let isDecided = false;
@@ -44,7 +44,7 @@ export function whileEvidenceHolds(
           return now.is === "not-done" && isRevoked ? revoked : now;
         },
         async perform(permit) {
-          // The cut stays revoked if the reading fails.
+          // Set this first, so that the power-off stays revoked if reading the BMC fails.
           isRevoked = true;
           if (!(await mayCut(permit.signal))) throw new GateClosedError(machine, cut.verb, "it may have started booting");
           isRevoked = false;
@@ -54,10 +54,10 @@ export function whileEvidenceHolds(
       const outcome = await step.act(name, checked, options);
       if (outcome.code !== "evidence-gone") return outcome;
       isDecided = true;
-      const again = prefixed(step, `instead of an early ${name}: `);
-      if ((await verifyLoss(machine, incident, again, ports, true)) === "returned")
+      const fallbackStep = prefixed(step, `instead of an early ${name}: `);
+      if ((await verifyLoss(machine, incident, fallbackStep, ports, true)) === "returned")
         throw new RefusedError(`${machine} is Ready: there is nothing to recover`, { code: needlessCode });
-      return await again.act(name, cut, options);
+      return await fallbackStep.act(name, cut, options);
     },
   };
 }

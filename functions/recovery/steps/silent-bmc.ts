@@ -2,8 +2,8 @@ import { type Act, isDeviceFailure, type Step } from "#events";
 import { type LifePorts, noteMark } from "../../probes/life.ts";
 
 /**
- * The same steps, but a BMC that does not respond to the reading before a cut is recorded as silent. No guard is asked meanwhile, and the
- * BMC may have lost power together with its machine, which then boots.
+ * Wraps `step` so that a BMC that does not respond to the reading before a power-off is recorded as silent. No guard runs while that
+ * reading fails, and the BMC may have lost power together with its machine, which then boots.
  */
 export const notingSilentBmc = (machine: string, step: Step, ports: LifePorts): Step => ({
   ...step,
