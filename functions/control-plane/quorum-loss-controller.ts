@@ -99,7 +99,8 @@ export function quorumLossController(
   };
 
   const stateOf = async ({ is, machine }: MemberSeen, before: MemberState | undefined): Promise<MemberState> => {
-    const [known, now] = [statesOf(runtime).get(machine), clock.mono()];
+    const known = statesOf(runtime).get(machine);
+    const now = clock.mono();
     const since = known?.is === is && now - known.readAt < gapMs ? known.since : now;
     statesOf(runtime).set(machine, { is, since, readAt: now });
     if (is === "answering") return { is, hasLasted: now - since >= joinMs };

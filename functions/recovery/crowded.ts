@@ -15,7 +15,8 @@ export async function findCrowded(
   { inventory, limits, runtime }: { readonly runtime: BaseContext; readonly inventory: Inventory; readonly limits: StormLimits },
 ): Promise<(machine: string) => boolean> {
   if (late.size < 2) return () => false;
-  const [expected, sources] = [withLateAsUnknown(nodes, late), await fromPicture(runtime, inventory)];
+  const expected = withLateAsUnknown(nodes, late);
+  const sources = await fromPicture(runtime, inventory);
   const outage = await withFailureTimes(await readOutage(expected, sources), expected, sources, limits);
   const groups = new Set(stormsIn(outage, limits));
   return (machine) => [fleet, ...inventory.machine(machine).domains].some((group) => groups.has(group));

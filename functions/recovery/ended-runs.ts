@@ -97,7 +97,8 @@ export async function readEndedRun(
   const run = await runs.get(id, machine);
   if (!run) return undefined;
   const { entries } = await readJournal(runtime.store, run.subject);
-  const [started, end] = [entries[0], entries.at(-1)];
+  const started = entries[0];
+  const end = entries.at(-1);
   if (end?.is !== "finished") return "open";
   const ending = {
     run: run.run,

@@ -31,7 +31,8 @@ export async function openIncident(
 ): Promise<Incident> {
   const { doubt, switchedAt = "" } = known;
   const pods = await cluster.pods(machine).catch(onDeviceFailure([]));
-  const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
+  const now = clock.now();
+  const silentMs = Math.round(clock.mono() - renewedAt);
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
   const state = lastLease === undefined ? "Unknown" : "powered off";
   const reason = `Node ${node.name} is ${state} and has not renewed its lease for ${humanDuration(silentMs)}`;

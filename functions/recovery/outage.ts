@@ -217,7 +217,9 @@ async function isDownOnRequest({ entry, machine: { name }, node }: Meant, source
   const otherThanRecovery = (id: string | undefined) => specs.find((spec) => spec.id === id && !recovers({ function: spec }));
   const isBooting = (switched: Switched | undefined): boolean => {
     if (!switched || switched.to === "off") return false;
-    const [startedAt, now, renewal] = [Date.parse(switched.at), clock.now(), lastRenewal(sources, name)];
+    const startedAt = Date.parse(switched.at);
+    const now = clock.now();
+    const renewal = lastRenewal(sources, name);
     const hasFailedSince = renewal?.wasSeen === true && renewal.at > startedAt && now - renewal.at > lateMs(node);
     return !hasFailedSince && Math.abs(now - startedAt) < milliseconds(bootTimeout(name, sources));
   };

@@ -137,7 +137,8 @@ export function proofsController(options: {
         return false;
       });
       await each(machines, 8, async (machine) => {
-        const [fence, node] = [fenceRecord.in(records, machine), nodes.get(machine)];
+        const fence = fenceRecord.in(records, machine);
+        const node = nodes.get(machine);
         const isFenceOpen = fence !== undefined && ((await checkFence(machine, fence, node).catch(ignoreDeviceFailure)) ?? true);
         const isBmcOpen = await checkBmc(machine, powerRecord.in(records, machine), node, signal).catch(ignoreDeviceFailure);
         if (!isFenceOpen && !isBmcOpen && nodes.get(machine) === node) due.delete(machine);
