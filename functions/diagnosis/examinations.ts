@@ -20,7 +20,10 @@ import type { Notes } from "./notes.ts";
 import { lackOfGpus, type OsReading } from "./rules/diagnosis-facts.ts";
 import { isChronic, losesLink, withBoot } from "./rules/diagnosis-history.ts";
 
-/** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
+/**
+ * The pace of each queue: how long a machine must be down before it is queried (`afterMs`), how often it is queried from then on
+ * (`everyMs`), and how many machines are queried at the same time (`atOnce`) and in one batch (`batch`).
+ */
 const osPace = { name: "Talos", afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };
 const bmcPace = { name: "BMC", afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
 const linkPace = { name: "kernel log", afterMs: 0, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
@@ -31,18 +34,21 @@ export interface ExaminationOptions {
   readonly runtime: RuntimeContext;
   readonly ports: Ports;
   readonly notes: Notes;
-  /** Lets all other requests to a BMC go first. */
+  /** Runs `work` so that all other requests to a BMC go first. */
   readonly withLowPriority: <Result>(work: () => Promise<Result>) => Promise<Result>;
-  /** Called when some machines have been asked. */
+  /** Called after machines have been queried, so that the controller processes their answers. */
   readonly onAnswers: () => void;
   readonly track: ControllerContext["track"];
   readonly signal: AbortSignal;
 }
 
-/** Why a machine is to be asked. A new `occasion` is due at once; the same one again only if it `repeats`. */
+/** Why a machine should be queried. A new `occasion` is due at once. The same occasion is due again only if `repeats` is set. */
 type Reason = { readonly occasion: string; readonly repeats: boolean } | undefined;
 
-/** Asks the machines that do not serve, in the background, and stores their answers. Checks the others for a sick Talos. */
+/**
+ * Queries the machines that are not serving, in the background, and stores their answers. Also checks the machines that are serving for an
+ * unhealthy Talos.
+ */
 export function createExaminations(options: ExaminationOptions) {
   const { notes, onAnswers, ports, runtime, signal, track, withLowPriority } = options;
   const { bus, clock, picture } = runtime;
@@ -64,18 +70,18 @@ export function createExaminations(options: ExaminationOptions) {
       asked.set(facts.machine.name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono() });
       const { name } = facts.machine;
       const isDone = await track(`${pace.name} of ${name}`, () => examine(facts).then(() => true));
-      // An answer that could not be stored is asked for again, however rarely this machine is due.
+      // If the answer could not be stored, query the machine again soon, even if this queue would not repeat the query for a long time.
       if (!isDone) asked.set(name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono(), hasFailed: true });
     };
     const askedAt = ({ machine }: MachineFacts) => asked.get(machine.name)?.at ?? Number.MIN_SAFE_INTEGER;
     let concerned: readonly MachineFacts[] = [];
     return {
-      /** Without `all`, nothing has changed since the last call but the time. */
+      /** Starts the next batch. Without `all`, the facts of the last call are reused with the current time. */
       begin(all?: readonly MachineFacts[]) {
         concerned = all?.filter(reasonOf) ?? concerned.map((facts) => ({ ...facts, now: clock.now() }));
         const due = batch ? [] : concerned.filter(isDue).toSorted((one, other) => askedAt(one) - askedAt(other));
         if (due.length === 0) return;
-        // A short batch keeps its facts fresh, and lets a new trouble in soon.
+        // A small batch keeps its facts fresh, and a machine that has just failed does not wait long for the next batch.
         batch = forEachConcurrently(due.slice(0, pace.batch), pace.atOnce, ask, signal).finally(() => {
           batch = undefined;
           afterBatch?.();
@@ -95,7 +101,7 @@ export function createExaminations(options: ExaminationOptions) {
     const isDismissed = dismissals.some(({ received }) => received >= (health?.trouble?.downSince ?? Number.POSITIVE_INFINITY));
     if (isDismissed) await ports.baselines.forgetGpus(machine.name);
     await notes.changeStored(machine.name, (stored) => {
-      // The answers are of an outage or a boot that is over.
+      // Discard the answers if they belong to an outage or a boot that has ended in the meantime.
       if (health && (stored.trouble?.downSince !== health.trouble?.downSince || stored.boots?.at !== health.boots?.at)) return stored;
       const record = bootId ? withBoot(stored, bootId, clock.now(), isUnasked) : stored;
       return {
@@ -109,10 +115,10 @@ export function createExaminations(options: ExaminationOptions) {
   const askBmc = async ({ health, machine: { name }, now, power }: MachineFacts): Promise<void> => {
     const stored = await hardwareRecord.inPicture(picture, name);
     const known = { last: stored?.from === power?.bmc?.from ? stored : undefined, since: health?.trouble?.since ?? now, now };
-    const found = await withLowPriority(() => examineBmc(name, ports, known, signal));
+    const reading = await withLowPriority(() => examineBmc(name, ports, known, signal));
     if (signal.aborted) return;
     await notes.changeStored(name, (record) =>
-      record.trouble ? { ...record, trouble: { ...record.trouble, bmc: keepingTime(record.trouble.bmc, found) } } : record,
+      record.trouble ? { ...record, trouble: { ...record.trouble, bmc: keepingTime(record.trouble.bmc, reading) } } : record,
     );
   };
 
@@ -144,12 +150,12 @@ export function createExaminations(options: ExaminationOptions) {
     queue(bmcPace, reasonForBmc, askBmc, onAnswers),
     queue(linkPace, reasonForLinks, askLinks),
     queue(screeningPace, reasonForWorker, screen),
-    // etcd can fail at any time, and its members must not wait behind thousands of workers.
+    // Control planes have their own queue: etcd can fail at any time, and its members must not wait behind thousands of worker machines.
     queue(screeningPace, (facts) => (facts.machine.role === "control-plane" ? reasonToScreen(facts) : undefined), screen),
   ];
 
   return {
-    /** Begins to ask those that are due, unless the last ones are still being asked. */
+    /** Starts to query the machines that are due. A queue whose previous batch is still running starts nothing. */
     async begin(all: readonly MachineFacts[]): Promise<void> {
       const pause = createPause(clock);
       for (const one of queues) {
@@ -157,18 +163,21 @@ export function createExaminations(options: ExaminationOptions) {
         await pause();
       }
     },
-    /** Like `begin`, for a fleet that has not changed since then. */
+    /** Like `begin`, for a fleet that has not changed since the last call of `begin`. */
     repeat(): void {
       for (const one of queues) one.begin();
     },
   };
 }
 
-/** The earlier reading, if the new one says the same. So nothing is written. */
+/** Returns the earlier reading if the new reading differs only in its time, so that the record is not written again. */
 const keepingTime = <Reading extends { readonly at: number }>(before: Reading | undefined, now: Reading): Reading =>
   before && isSameJson(before, { ...now, at: before.at }) ? before : now;
 
-/** A reboot or a failed request does not show that the configuration was corrected. */
+/**
+ * Carries a known misconfiguration over into an inconclusive reading. A reboot or a failed request does not show that the configuration was
+ * corrected.
+ */
 function keepingMisconfiguration(before: OsReading | undefined, now: OsReading): OsReading {
   const { lastChange, misconfiguration } = before ?? {};
   const isConclusive = !now.isPartial && isStarted(now);
@@ -177,7 +186,10 @@ function keepingMisconfiguration(before: OsReading | undefined, now: OsReading):
 
 const downFor = ({ health, now }: MachineFacts): number => now - (health?.trouble?.downSince ?? now);
 
-/** A machine that serves is asked once if its address is in doubt, or if a run has given up on it. */
+/**
+ * A machine that is down is queried repeatedly. A machine whose Node is Ready is also queried once if the Node reports an unexpected
+ * address, or if a run has quarantined the machine.
+ */
 function reasonForOs(facts: MachineFacts): Reason {
   const { entry, health, machine, node } = facts;
   if (downFor(facts) >= osPace.afterMs) return { occasion: `${health?.trouble?.downSince} ${node?.bootID} ${node?.ready}`, repeats: true };
@@ -191,7 +203,7 @@ function reasonForBmc(facts: MachineFacts): Reason {
   return { occasion: `${health?.trouble?.since} ${health?.trouble?.bootedAt}`, repeats: true };
 }
 
-/** The kernel log can be read only between two outages. */
+/** The kernel log of a machine that keeps losing its link can be read only between two outages, while the Node is Ready. */
 function reasonForLinks({ hasTalos, health, node, now }: MachineFacts): Reason {
   if (!health?.silences || !hasTalos || node?.ready !== "true" || !losesLink(health, now)) return undefined;
   return { occasion: `${health.silences.at(-1)}`, repeats: health.trouble?.linkLog === undefined };

@@ -9,14 +9,15 @@ import { otherAddresses } from "../rules/addresses.ts";
 import { isTalosSick, misconfigurationOf } from "../rules/talos-health.ts";
 import type { BmcReading, OsReading } from "./rules/diagnosis-facts.ts";
 
-// What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
+// The queries for a machine that is not serving. They never change the machine, and a source that does not respond is left out.
 
 type Asked = Pick<Ports, "cluster" | "configs" | "history" | "os" | "power" | "talos">;
 
 /**
- * Asks Talos, the machine's ports, and the DRA driver. `bootId` shows a restart that no kubelet lives to report.
+ * Queries Talos and probes the machine's network ports. The returned `bootId` reveals a restart even if the kubelet never comes up to
+ * report it.
  *
- * @param known its Node as it was last seen
+ * @param known the machine's Node as it was last observed
  */
 export async function examineOs(
   machine: Machine,
@@ -34,7 +35,8 @@ export async function examineOs(
   const isOurs = talos !== undefined && presence?.is === "ours";
   const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
   const isElsewhere = presence !== undefined && !presence.wrongDate && (!isOurs || isOther);
-  // A machine that serves is asked only once, so a busy API must not hide its move.
+  // A machine that is serving is queried only once, so fall back to the last observed Node: a busy Kubernetes API must not hide a changed
+  // address.
   const nodeOf = async () => (await ifAnswered(() => ports.cluster.node(name, signal), signal)) ?? known;
   const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await nodeOf()) : undefined;
   const os: OsReading = {
@@ -43,7 +45,7 @@ export async function examineOs(
     ...(presence?.wrongDate && { wrongDate: presence.wrongDate }),
     ...said,
     ...(signs?.length && !isOther && { answering: signs.filter(({ answered }) => answered).map(({ service }) => service) }),
-    // Where Talos should answer, its silence counts for more.
+    // If Talos is expected to respond, its silence matters more than a refused connection, so the refusal is recorded only without Talos.
     ...(!talos && signs?.some(({ refused }) => refused) && { refuses: true }),
     ...(movedTo && { movedTo }),
   };
@@ -56,7 +58,7 @@ const noAnswers: Answers = { bootId: undefined, isOther: false };
 
 async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: number, signal: AbortSignal | undefined): Promise<Answers> {
   try {
-    // DHCP may have given its address to another machine of the cluster.
+    // DHCP may have given this machine's address to another machine of the cluster.
     if (compareIdentity(machine, await talos.system(signal)).differs !== undefined) return { ...noAnswers, isOther: true };
     const health = await readTalosHealth(talos, machine.role, signal);
     const mistake = misconfigurationOf(health);
@@ -80,13 +82,13 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
 
 const maxLines = 3;
 const maxFaults = 8;
-/** A line from before a trouble may still tell its cause. */
+/** How far before the start of a trouble the BMC's log is still used, because an earlier entry may show the cause. */
 const leadMs = 3_600_000;
 
 /**
- * Asks the BMC for its failed parts and its log.
+ * Reads the failed parts and the event log from the BMC.
  *
- * @param known `last`: the last reading of its parts. `since`: when the trouble began
+ * @param known `last`: the previous hardware reading. `since`: when the trouble began
  */
 export async function examineBmc(
   machine: string,
@@ -97,7 +99,7 @@ export async function examineBmc(
   const { last, now, since } = known;
   const hardware = (await ifAnswered(() => power.of(machine).hardware?.(last, signal), signal)) ?? last;
   const all = (await ifAnswered(() => power.of(machine).eventLog({ limit: 16 }, signal), signal)) ?? [];
-  // Without a time, only the newest lines can be about this trouble.
+  // An entry without a timestamp is attributed to this trouble only if it is among the newest entries.
   const recent = all.filter(({ at }, index) => (at === undefined ? index >= all.length - maxLines : Date.parse(at) >= since - leadMs));
   return { at: now, faults: hardware?.faults.slice(0, maxFaults) ?? [], log: recent.filter(tells).slice(-maxLines) };
 }

@@ -34,11 +34,11 @@ export async function findFaultyParts(runtime: RuntimeContext, { diagnoses, inve
     .filter(({ machine }) => inventory.has(machine) && inventory.machine(machine).bmc && !ledger.get(encodeToken(machine))?.value.removed)
     .toSorted((one, other) => (one.machine < other.machine ? -1 : 1));
   const faults = records.flatMap(({ faults: parts, machine }) =>
-    // The acceptance of a degraded part does not cover its failure.
+    // The key includes the part's worst state, so that accepting a degraded part does not also accept its later failure.
     parts.flatMap((part) => (part.isLasting ? { subject: part.kind, machine, key: `${part.worst} ${partKey(part)}`, part } : [])),
   );
   const diagnosed = faults.length > 0 ? await diagnoses.all() : undefined;
-  // A part that keeps its machine from serving is in that machine's own problem.
+  // A part that keeps its machine from serving is already reported in that machine's own problem.
   const isShown = ({ machine, subject }: MachineFault): boolean => {
     const { code, lasting, subject: cause } = diagnosed?.get(machine) ?? {};
     return !(lasting && (code === "part-failed" || code === "drive-failed") && cause === subject);

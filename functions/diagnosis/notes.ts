@@ -16,16 +16,16 @@ import { isWorthKeeping } from "./rules/diagnosis-history.ts";
 
 export type Change = (record: HealthRecord) => HealthRecord;
 
-/** Whether a person is known to be at the machine: it is held, or somebody else has cordoned it. */
+/** Whether an operator is probably working on the machine: it is on hold, or somebody other than Lightsout has cordoned its Node. */
 export const isAttended = ({ hold, node }: MachineFacts): boolean =>
   hold !== undefined || (node?.unschedulable === true && node.cordonedBy === undefined);
 
-/** How far back an act can explain a boot. */
+/** How long after an action of a run a new boot is still attributed to that action. */
 const explainsMs = 6 * 3_600_000;
 
 /**
- * Keeps what is remembered of machines in the store. A change may be applied twice, as when two workers lead for a moment. The boots of
- * machines without a record stay in memory, so that a healthy fleet costs no writes.
+ * Keeps the machines' health records in the store. A change may be applied twice, for example when two Lightsout instances both lead for a
+ * moment. The boot ids of machines without a record stay in memory, so that a healthy fleet causes no writes.
  */
 export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "store">) {
   const runs = createRuns(store);
@@ -34,7 +34,7 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
     const known = boots.get(machine);
     return known ? { machine, boots: known } : { machine };
   };
-  /** What to store, in the terms of `Records.change`. */
+  /** Returns the value for `Records.change`: the new record, `null` to delete the stored record, or `undefined` to write nothing. */
   const next = (machine: string, stored: HealthRecord | undefined, change: Change) => {
     const record = change(stored ?? blank(machine));
     if (isWorthKeeping(record, clock.now())) return stored && isSameJson(stored, record) ? undefined : record;
@@ -43,11 +43,11 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
   };
   return {
     of: ({ health, machine }: MachineFacts): HealthRecord => health ?? blank(machine.name),
-    /** Asks the store only if the record in the fleet picture would change. */
+    /** Applies a change, but accesses the store only if the change would alter the record in the fleet picture. */
     async change({ health, machine: { name } }: MachineFacts, change: Change): Promise<void> {
       if (next(name, health, change) !== undefined) await healthRecord.change(store, name, (stored) => next(name, stored, change));
     },
-    /** Applies a change to the record as it is now. */
+    /** Applies a change to the stored record, which may be newer than the fleet picture. */
     async changeStored(machine: string, change: Change): Promise<void> {
       await healthRecord.change(store, machine, (stored) => next(machine, stored, change));
     },
@@ -56,7 +56,7 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
     async hasActed({ obligations, subject }: RunSummary): Promise<boolean> {
       return obligations.length > 0 || (await readJournal(store, subject)).entries.some(({ is }) => is === "intent");
     },
-    /** Whether this is a new boot that no person and no run has caused. */
+    /** Whether this is a new boot that no operator and no run has caused. */
     async isUnasked(facts: MachineFacts, bootId: string): Promise<boolean> {
       const known = (facts.health ?? blank(facts.machine.name)).boots;
       if (!known || known.ids.includes(bootId) || isAttended(facts)) return false;
@@ -72,7 +72,10 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
 
 export type Notes = ReturnType<typeof createNotes>;
 
-/** Returns a function that finds a Ready Node of no machine with the uuid of a machine whose own Node is not Ready. */
+/**
+ * Returns a function that finds a machine's twin while the machine's own Node is not Ready. A twin is a Ready Node that has the machine's
+ * uuid but belongs to no machine in the inventory.
+ */
 export function twinFinder(nodes: readonly NodeView[]): (facts: MachineFacts) => string | undefined {
   const strangers = Map.groupBy(
     nodes.filter(({ machine, ready, systemUUID }) => machine === undefined && ready === "true" && systemUUID !== ""),
@@ -82,7 +85,7 @@ export function twinFinder(nodes: readonly NodeView[]): (facts: MachineFacts) =>
     const uuid = node?.systemUUID || machine.uuid;
     if (strangers.size === 0 || node?.ready === "true" || !uuid || isPlaceholderUuid(uuid)) return undefined;
     const [twin, ...more] = uuidByteOrders(uuid).flatMap((order) => strangers.get(order) ?? []);
-    // Cheap boards share one uuid.
+    // Cheap mainboards can all have the same uuid, so several matches prove nothing.
     return more.length === 0 ? twin?.name : undefined;
   };
 }

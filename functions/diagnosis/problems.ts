@@ -6,9 +6,12 @@ import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnose
 import { awaitsInstall, isBeyondRecovery } from "./rules/diagnosis.ts";
 import { offersFence } from "./rules/fence-advice.ts";
 
-/** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
+/**
+ * A machine that has not served for this long is put on the attention list, even if a run is working on it. The list is up to three minutes
+ * behind.
+ */
 const overdueMs = 12 * 60_000;
-/** These say no more than that a machine is down. */
+/** The diagnoses that only say that a machine is down. */
 const plain: readonly DiagnosisCode[] = ["silent", "off", "no-node"];
 const deadHardware: readonly DiagnosisCode[] = ["drive-failed", "part-failed", "node-problem"];
 const classOf: Readonly<Partial<Record<DiagnosisCode, DiagnosedMachine["is"]>>> = {
@@ -26,14 +29,14 @@ const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.tro
 export function findSick(sources: DiagnosisSources): () => Promise<ReadonlyMap<string, DiagnosedMachine> | undefined> {
   return async () => {
     const { cluster } = sources.ports;
-    // While the cluster does not answer, nothing is known to be over.
+    // While the cluster does not respond, there is no way to know that a problem has ended, so return no result.
     if (!cluster.absent && !cluster.seen()?.reachable) return undefined;
-    return new Map([...(await readDiagnosed(sources))].map(([machine, one]) => [machine, describe(one)]));
+    return new Map([...(await readDiagnosed(sources))].map(([machine, diagnosed]) => [machine, describe(diagnosed)]));
   };
 }
 
-function describe(one: Diagnosed): DiagnosedMachine {
-  const { diagnosis, facts } = one;
+function describe(diagnosed: Diagnosed): DiagnosedMachine {
+  const { diagnosis, facts } = diagnosed;
   const { code, evidence, lasting, since, subject, summary } = diagnosis;
   const readiness = facts.node?.ready === "true" ? "ready" : "not-ready";
   return {
@@ -46,8 +49,8 @@ function describe(one: Diagnosed): DiagnosedMachine {
     cause: causeText(diagnosis),
     evidence,
     since,
-    advice: adviceFor(one),
-    fix: fixOf(one),
+    advice: adviceFor(diagnosed),
+    fix: fixOf(diagnosed),
     node: facts.node ? readiness : "absent",
     isLasting: lasting,
     isExamined: facts.health?.os !== undefined,
@@ -55,7 +58,7 @@ function describe(one: Diagnosed): DiagnosedMachine {
     isUrgent: code === "etcd-unhealthy" || subject === "etcd",
     isHeld: Boolean(facts.hold),
     isQuarantined: facts.entry.quarantine !== undefined,
-    needsPerson: needsPerson(one),
+    needsPerson: needsPerson(diagnosed),
   };
 }
 
@@ -67,13 +70,13 @@ function fixOf({ diagnosis: { next, remedy } }: Diagnosed): DiagnosedMachine["fi
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
-  // A sick machine whose run a guard holds back is not being helped.
+  // A run that is blocked by a guard is not helping an unhealthy machine.
   const isHeldBack = facts.run?.guard !== undefined && !plain.includes(diagnosis.code);
   const mayBeHelped = facts.run !== undefined && !isHeldBack && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
   return classOf[diagnosis.code] === "intermittent" || isOverdue(facts) || (diagnosis.lasting && !mayBeHelped);
 }
 
-/** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
+/** The advice for the operator. The diagnosis's next step comes first, followed by the ways to restart the machine without a repair. */
 function adviceFor({ diagnosis, facts }: Diagnosed): Advice {
   const { cause, code, next, remedy } = diagnosis;
   const { address, bmc, mains, name, node } = facts.machine;
@@ -85,7 +88,8 @@ function adviceFor({ diagnosis, facts }: Diagnosed): Advice {
   if (!facts.run && awaitsInstall(code, symptomsOf(facts)))
     return { ...hands, commands: [lightsout("install", name), why, ...(code === "off" ? [lightsout("power on", name)] : [])] };
   if (offersFence(diagnosis, symptomsOf(facts))) {
-    // Other causes are investigated on the running machine, and a control plane may still serve etcd.
+    // Suggest fencing first only for broken hardware on a worker machine. Other causes are investigated on the running machine, and a
+    // control plane may still be serving etcd.
     const comesFirst = deadHardware.includes(code) && facts.machine.role === "worker" && !facts.run;
     return { ...hands, commands: comesFirst ? [fenceCommand(name), why] : [why, fenceCommand(name)] };
   }

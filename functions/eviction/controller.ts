@@ -6,8 +6,9 @@ import { findEvictionProblems } from "./problems.ts";
 const retryMs = 5 * minuteMs;
 
 /**
- * Starts `end-eviction` for a machine that is back and still has the cordon of an early eviction. It reads that from the Node, so the
- * cordon also ends after a crash, or when `evictAfter` is removed. A run that cordons the machine takes the cordon over, and ends it itself.
+ * Starts `end-eviction` for a machine that is back and still has the cordon of an early eviction. The controller reads the cordon from the
+ * Node, so the cordon is also removed after Lightsout has crashed, or after `evictAfter` was unset. Another run that cordons the machine
+ * takes over the cordon and removes it itself.
  */
 export function evictionsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
   const { bus, clock, site } = runtime;
@@ -18,7 +19,7 @@ export function evictionsController(runtime: RuntimeContext, ports: Ports, obser
   const requestedAt = new Map<string, number>();
   let isWatching = false;
 
-  /** The renewals of a cordoned Node's lease start the rounds that notice the end of a hold or freeze. */
+  /** Every lease renewal of a cordoned, Ready Node wakes the controller. That is how it notices the end of a hold or freeze. */
   const onPicture = ({ changed, nodes, reachable }: Picture, wake: () => void): void => {
     if (!isWatching || !reachable) cordoned.clear();
     const news = isWatching ? changed : nodes;

@@ -33,7 +33,10 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
     findCrowded(cluster.seen()?.nodes ?? [], history.evidence.late, { runtime, inventory, limits: storm }),
   );
 
-  /** People's orders to leave the Node as it is. They also keep the cordon. */
+  /**
+   * An operator's instructions to leave the Node as it is: the STOP file, a freeze, a hold or a maintenance mark. They block both an
+   * eviction and the removal of its cordon.
+   */
   const byPeople: Rule = async (machine, node) => {
     const stop = stopFile();
     if (stop !== undefined) return `the STOP file ${stop} exists`;
@@ -42,7 +45,10 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
     return hold ? holdText(hold) : (heldByNode(node, clock.now()) ?? maintenanceMarks(node, site)[0]?.text);
   };
 
-  /** A drill proves that the power can be controlled, which an eviction does not need. So the trust that is set decides. */
+  /**
+   * Uses the configured trust, whether or not the machine has passed a drill. A drill proves that the power can be controlled, which an
+   * eviction does not need.
+   */
   const byTrust: Rule = async (machine) => {
     const { set } = await trustNow(machine, settings, inventory);
     if (set !== "auto") return `its trust is ${set}`;
@@ -50,14 +56,15 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
   };
 
   const asExpected: Rule = async (machine, node) => {
-    // Kubernetes overwrites the announcement when it marks the Node Unknown.
+    // Prefer the Node that was saved with the lease, because Kubernetes overwrites the shutdown announcement when it marks the Node
+    // Unknown.
     if (isShuttingDown(leaseTimers(runtime).leases.get(machine)?.node ?? node)) return "it has announced a shutdown";
     const [entry, holder, trial] = await Promise.all([ledger.of(machine), claims.holder(machine), restrictions.trials.of(machine)]);
     if (holder && !recoveries.includes(holder.function)) return `${holder.function} is working on it`;
     return isOnTrial(trial, clock.now()) ? "a configuration is on trial" : leftAlone({ entry, hold: undefined, annotated: undefined });
   };
 
-  /** The eviction that is under way does not count against itself. */
+  /** Enforces the daily limit. The eviction that is in progress does not count towards the limit. */
   const byLimit: Rule = async (machine, { leaseRenewed }) => {
     const earlier = (await pastOf(machine)).filter(({ lease }) => lease !== leaseRenewed);
     return hasReachedLimit(earlier, clock.now()) ? `its pods were already evicted ${maxPerDay} times in 24 hours` : undefined;

@@ -1,10 +1,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 
-/** When an early eviction may begin and end. Its runs claim no machine, so they ask here instead of asking the guards. */
+/** Decides when an early eviction may begin and end. Eviction runs claim no machine, so they ask this port instead of the guards. */
 export interface Evictions {
   /** Why no pod may be evicted from the machine now, whether or not it is silent; `undefined` if nothing forbids it. */
   obstacle(machine: string, node: NodeView | undefined): Promise<string | undefined>;
-  /** Counts the eviction that follows this renewal of the machine's lease. Idempotent. */
+  /** Records an eviction for the daily limit. `lease` is the last renewal of the machine's lease before the eviction. Idempotent. */
   note(machine: string, lease: string): Promise<void>;
   /** Why the cordon of an early eviction cannot be removed now; `undefined` if it can. */
   whyCordonStays(machine: string, node: NodeView | undefined): Promise<string | undefined>;

@@ -10,7 +10,10 @@ interface Findings {
   readonly stuck: readonly { readonly machine: string; readonly node: string }[];
 }
 
-/** What keeps early eviction from working: missing permissions, machines that have reached the limit, and cordons that have not ended. */
+/**
+ * Reports what keeps early eviction from working: missing permissions, machines that have reached the daily limit, and cordons that could
+ * not be removed.
+ */
 export async function findEvictionProblems({ isUsed, stuck }: Findings, runtime: RuntimeContext, ports: Ports): Promise<Problem[]> {
   const placeOf = (name: string) => ports.inventory.machine(name);
   const cordons = groupByPlace("cordon", "rack", stuck, placeOf).map(

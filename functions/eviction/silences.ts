@@ -10,13 +10,13 @@ import { evictAfterMs } from "./rules/limits.ts";
 /** What is known of a machine since its lease became late. Times are on the monotonic clock. */
 interface Silence {
   lease: Lease;
-  /** Its last renewal, or the last probe that it has answered. */
+  /** When the machine last renewed its lease or responded to a probe. */
   aliveAt: number;
   checkAt: number;
-  /** The last check has found it silent, and nothing that forbids an eviction. */
+  /** The last check found the machine silent, and found nothing that forbids an eviction. */
   isClear: boolean;
   isReported: boolean;
-  /** What the last check has found instead. */
+  /** Why the last check did not allow an eviction. */
   whyNot?: string | undefined;
 }
 
@@ -25,7 +25,7 @@ const silenceTimers = defineTimers(() => new Map<string, Silence>());
 const tickMs = 1000;
 const probeEveryMs = 5000;
 const obstacleEveryMs = 15_000;
-/** By then Kubernetes has evicted the pods itself. */
+/** After this long the controller ignores the silence, because Kubernetes has evicted the pods itself by then. */
 const giveUpMs = 10 * minuteMs;
 const maxChecks = 32;
 
@@ -41,14 +41,14 @@ export function silencesController(runtime: RuntimeContext, ports: Ports, graceM
     if (history.evidence.late.size === 0) return [];
     const [{ leases }, silences] = [leaseTimers(runtime), silenceTimers(runtime)];
     for (const [machine, silence] of silences) {
-      // After a reload, the lease is a copy.
+      // After a configuration reload the lease is a new object, so compare renewal times and keep the new object.
       const lease = leases.get(machine);
       if (lease?.renewedAt === silence.lease.renewedAt && inventory.has(machine)) silence.lease = lease;
       else silences.delete(machine);
     }
     for (const machine of history.evidence.late) {
       const lease = leases.get(machine);
-      // A Node that was Unknown from the start has not been seen to fail.
+      // Skip a Node that was already Unknown when it was first observed: Lightsout has not seen it fail.
       if (!lease || lease.node.ready === "unknown" || silences.has(machine) || !inventory.machine(machine).evictAfter) continue;
       silences.set(machine, { lease, aliveAt: lease.renewedAt, checkAt: 0, isClear: false, isReported: false });
     }
@@ -72,7 +72,7 @@ export function silencesController(runtime: RuntimeContext, ports: Ports, graceM
   const isDue = ({ aliveAt, isClear, lease: { machine, node } }: Silence): boolean => {
     const now = clock.mono();
     const { seeingSince = now } = lossTimers(runtime);
-    // Without a fresh lease of another Node, the API or this instance's own network may have failed.
+    // Unless another Node has recently renewed its lease, the fault may be in the Kubernetes API or in this Lightsout instance's network.
     const seesOthers = now - leaseTimers(runtime).newestAt < lateMs(node) && now - seeingSince >= Math.max(graceMs, leastGraceMs);
     return isClear && seesOthers && now - aliveAt >= (evictAfterMs(inventory.machine(machine), node) ?? Number.POSITIVE_INFINITY);
   };
@@ -87,7 +87,7 @@ export function silencesController(runtime: RuntimeContext, ports: Ports, graceM
   return {
     name: "silences",
     task: "find silent machines for early eviction",
-    // The leader may have run on the machine that has failed.
+    // Every Lightsout instance runs this controller, because the leader may have been running on the machine that failed.
     runsOn: "all",
     everyMs: tickMs,
     wake: () => wake?.(),

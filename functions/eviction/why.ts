@@ -5,7 +5,7 @@ import { humanDuration } from "#events";
 import type { Ports } from "../define.ts";
 import { evictAfterMs } from "./rules/limits.ts";
 
-/** When a machine's stateless pods would be evicted, for `why`; `undefined` if it has no `evictAfter`. */
+/** Describes for `lightsout why` when a machine's stateless pods would be evicted; `undefined` if the machine has no `evictAfter`. */
 export async function evictionOf(machine: Machine, node: NodeView | undefined, ports: Ports): Promise<Why["eviction"]> {
   const afterMs = evictAfterMs(machine, node);
   if (afterMs === undefined || ports.cluster.absent) return undefined;

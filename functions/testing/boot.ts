@@ -21,7 +21,7 @@ export interface Surroundings {
   readonly written: (written: Written) => void;
 }
 
-/** A write to the whole of a disk, or the wipe of its STATE. */
+/** A write to a whole disk, or the wipe of its STATE partition. */
 export interface Written {
   readonly machine: string;
   readonly serial: string;
@@ -41,7 +41,7 @@ export interface Sent {
 export interface Starting {
   /** Schedules an event that is dropped if the machine is stopped or restarted before that. */
   later(ms: number, happen: () => void): void;
-  /** Runs the system of this slot, which answers after `inMs` milliseconds. */
+  /** Boots the system in this slot. Its Talos API responds after `inMs` milliseconds. */
   answers(inMs: number, slot: FakeSlot, stage: "running" | "maintenance"): void;
   restart(how: "firmware" | "kexec"): void;
 }
@@ -131,7 +131,7 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
 export function install(machine: FakeMachine, configuration: string, around: Surroundings, starting: Starting, booted: FakeSlot): void {
   const { system, did } = machine;
   system.running = booted;
-  // A Talos that is on a disk installs nothing, and goes on to boot (`Install` in v1alpha1_sequencer.go).
+  // If Talos is already on a disk, it installs nothing and continues to boot (`Install` in v1alpha1_sequencer.go).
   if (system.slots[system.next]) {
     Object.assign(system, { configuration, configuredAt: around.timeline.now(), stage: "booting" });
     starting.answers(loadMs, booted, "running");

@@ -53,11 +53,11 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   });
   let asks: { readonly to: "on" | "off"; readonly at: number }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
-  /** Set while it has no mains: its power when they went. */
+  /** Set while the machine's outlets are off: its power state at the moment when they went off. */
   let beforeCut: "on" | "off" | undefined;
   let bmcFrom = Number.NEGATIVE_INFINITY;
   let hung = false;
-  /** A reboot or a shutdown has stopped the kubelet, and does not end. */
+  /** A reboot or a shutdown has stopped the kubelet, and then hangs. */
   let stuck = false;
   let isolated = false;
   let mode: "running" | "maintenance" = "running";
@@ -174,7 +174,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     if (power !== "on" || now !== reportedAt) forceDetach(machine, now);
     return now;
   };
-  /** Whether a sequence that begins now never ends. */
+  /** Whether a reboot or shutdown that begins now will hang. If so, marks the machine as stuck. */
   const getsStuck = (): boolean => {
     if (sickness.of("hangs-at-shutdown"))
       change(() => {

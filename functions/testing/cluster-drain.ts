@@ -4,7 +4,7 @@ import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 import { hasDeadRuntime } from "./symptoms.ts";
 
-/** How often a drain that is held up checks its pods. */
+/** How often a blocked drain checks its pods. */
 const everyMs = 5000;
 
 /** `namespace/name`. */

@@ -72,7 +72,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       const machine = of(name, "list GPUs");
       return machine.host.hasDra ? gpusOf(machine) : 0;
     },
-    // The next look at a machine finds its taints.
+    // No watch is needed: the next check of a machine reads its GPU taints.
     watchGpuTaints: async () => undefined,
     async node(name) {
       const machine = of(name, "read node");

@@ -25,14 +25,14 @@ export interface FakeConfigs extends PublicConfigs {
   /** The differences that `diff` reports instead of the real ones, by machine. */
   readonly differs: Map<string, readonly string[]>;
   /**
-   * More lines of a machine's configuration. Before Talos 1.14 the key `files` changes only with a reboot. `secret` stands for the secrets of
-   * the cluster. `etcd` takes effect only at boot. `badSysctl` and `badModule` name a kernel setting that Talos cannot apply.
-   * `staticAddress` and `lockToState` name the addresses and volumes that depend on STATE.
+   * Additional lines of a machine's configuration. Before Talos 1.14, a change of the key `files` needs a reboot. `secret` stands for the
+   * secrets of the cluster. `etcd` takes effect only at boot. `badSysctl` and `badModule` name a kernel setting that Talos cannot apply.
+   * `staticAddress` and `lockToState` name the addresses and volumes that depend on the STATE partition.
    */
   readonly patches: Map<string, readonly string[]>;
   /** The machines with `talos.follow`. */
   readonly following: Set<string>;
-  /** When the base of a machine was last changed, in milliseconds since the epoch. Default: it is not known. */
+  /** When a machine's base configuration was last changed, in milliseconds since the epoch. Default: unknown. */
   readonly changedAt: Map<string, number>;
   /** The configuration as `render` returns it. */
   text(machine: string, version?: string): string;
@@ -43,7 +43,7 @@ export const fakeKubernetes = "v1.36.3";
 /** 64 hexadecimal digits, like the schematic ids of the Image Factory. */
 const fakeSchematic = "4c4c4544".repeat(8);
 
-/** The Factory's schematic without any content. */
+/** The id of the Image Factory's empty schematic. */
 const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 
 type Declaration = Omit<Declared, "installer" | "installerOf" | "schematic" | "extensions" | "stated"> & Stated;
@@ -217,10 +217,10 @@ function replacedSettings(wanted: string, running: string): ReplacedSettings {
 
 /** The lines that were removed and the lines that were added. */
 export function differences(before: string, after: string): string[] {
-  const [old, young] = [before.split("\n"), after.split("\n")];
+  const [oldLines, newLines] = [before.split("\n"), after.split("\n")];
   return [
-    ...old.filter((line) => !young.includes(line)).map((line) => `- ${line}`),
-    ...young.filter((line) => !old.includes(line)).map((line) => `+ ${line}`),
+    ...oldLines.filter((line) => !newLines.includes(line)).map((line) => `- ${line}`),
+    ...newLines.filter((line) => !oldLines.includes(line)).map((line) => `+ ${line}`),
   ];
 }
 

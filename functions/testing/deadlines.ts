@@ -2,7 +2,7 @@
 
 /** `BootTimeout` in pkg/machinery/constants/constants.go: the wait for all services. Then Talos reverts an upgrade, and reboots. */
 export const bootTimeoutMs: number = 70 * 60_000;
-/** `FailurePauseTimeout` in the same file: the pause after a boot task has failed. It ends in the same way. */
+/** `FailurePauseTimeout` in the same file: the pause after a boot task has failed. Then Talos also reverts an upgrade, and reboots. */
 export const failurePauseMs: number = 35 * 60_000;
 /** `EtcdJoinTimeout` in the same file. Afterwards etcd stays `Failed` until a bootstrap or the next boot. */
 export const etcdJoinTimeoutMs: number = 30 * 60_000;

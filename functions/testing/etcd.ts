@@ -6,9 +6,9 @@ export interface FakeMember {
   readonly id: string;
   readonly machine: string;
   learner: boolean;
-  /** False until it has started once. */
+  /** False until the member has started for the first time. */
   started: boolean;
-  /** Its data is gone from the machine: it never serves again. */
+  /** The member's data is gone from its machine, so the member never serves again. */
   lost: boolean;
   /** The errors that the member reports in its status. */
   errors: string[];
@@ -20,9 +20,9 @@ export interface FakeEtcd {
   alarms: EtcdAlarm[];
   /** Machines that still have the data of an etcd that a restore has replaced. They do not join until they are wiped. */
   readonly replaced: Set<string>;
-  /** Things that happened but must never happen, as messages. */
+  /** Safety violations: a message for each thing that happened but must never happen. */
   readonly violations: string[];
-  /** Increases whenever a member is added or removed. A snapshot contains it. */
+  /** Increases whenever a member is added or removed. Snapshots contain this number. */
   revision: number;
   of(machine: string): FakeMember | undefined;
   /** Whether more than half of the voters serve. */
@@ -34,25 +34,25 @@ export interface FakeEtcd {
   found(machine: string): void;
   /** Makes a machine the only member: a new cluster, or one recovered from a snapshot. */
   begin(machine: string, recover: boolean): void;
-  /** Removes a member. It is a violation if etcd loses its majority by this. */
+  /** Removes a member. It is a violation if the removal costs etcd its quorum. */
   remove(member: FakeMember, how: "leave" | "remove"): void;
   /** Called when the machine's disk was wiped. */
   wiped(machine: string): void;
   /** Called when a machine is up. Control planes that are not voters yet join the cluster, if there is one. */
   came(): void;
   /**
-   * Called when Lightsout has told a machine to go down. The members that serve now and were not told to go down must still be a majority,
-   * otherwise it is a violation. If another member fails by itself before the machine is down, that is bad luck and no violation.
+   * Called when Lightsout has told a machine to go down. It is a violation unless the members that are serving and were not told to go down
+   * are still a majority. If another member fails by itself before the machine is down, that is not a violation.
    */
   asked(machine: string, what: string): void;
-  /** Called when the machine is down or starts again: the request to go down is over. */
+  /** Called when the machine is down or starts again, which completes the request that `asked` recorded. */
   went(machine: string): void;
 }
 
 /** How long a machine that is up takes to become a learner, and a learner to become a voter. */
 const joinMs = 5000;
 
-/** @param runs whether the machine is up and reaches the others. Called in the middle of changes, so it must not change anything */
+/** @param runs whether a machine is up and reaches the other members. Called during state changes, so it must have no side effects */
 export function createFakeEtcd(options: {
   timeline: Timeline;
   runs: (machine: string) => boolean;
@@ -71,7 +71,7 @@ export function createFakeEtcd(options: {
     etcd.revision += 1;
     return member;
   };
-  /** A machine without data removes the member that has its name before it joins. */
+  /** Before a machine without etcd data joins, it removes the old member that has its name. */
   const replace = (machine: string): FakeMember => {
     etcd.members = etcd.members.filter((member) => member.machine !== machine);
     return add(machine, true);

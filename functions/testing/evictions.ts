@@ -34,7 +34,7 @@ export function createFakeOwners(
       const machine = of(name, "evict a pod");
       const pod = machine.pods.find((one) => uidOf(one) === uid && !one.evicted);
       if (pod?.blockedBy !== undefined) return `PodDisruptionBudget ${pod.blockedBy}`;
-      // The scheduler knows a pod by its object, so it binds that again as the replacement.
+      // Mark a copy as evicted. The fake scheduler tracks pods by object identity, so it binds the original again as the replacement.
       machine.pods = machine.pods.map((one) => (one === pod ? { ...one, evicted: true } : one));
       withEvicted.add(machine);
       return undefined;

@@ -66,7 +66,7 @@ export interface FakeWorld extends OldFakeWorld {
   machines(): readonly FakeMachine[];
   /** Makes the machine's kubelet request a serving certificate. The request is correct except for what `change` changes. */
   askServing(machine: string, change?: Partial<ServingRequest>): ServingRequest;
-  /** Things that happened on any machine but must never happen, as messages. */
+  /** Safety violations on all machines and in etcd: a message for each thing that happened but must never happen. */
   violations(): readonly string[];
 }
 
@@ -79,11 +79,11 @@ export type FakeMachineOptions = Partial<Machine> & {
   readonly blank?: boolean;
   /** The version of Talos that is declared for the machine and runs on it. Default `v1.13.9`. */
   readonly talos?: string;
-  /** The machine has no BMC, so only a person can switch its power. */
+  /** The machine has no BMC, so its power button can only be pressed manually. */
   readonly withoutBmc?: boolean;
-  /** Its `bmc` is Wake-on-LAN, or a KVM that is wired to its buttons and its power LED. */
+  /** The machine's `bmc` is Wake-on-LAN, or a KVM that is wired to the machine's buttons and power LED. */
   readonly switchedBy?: "wol" | "kvm";
-  /** How many outlets feed it. Default 0. */
+  /** How many outlets supply the machine. Default 0. */
   readonly outlets?: number;
 };
 
@@ -92,15 +92,17 @@ export interface FakeWorldOptions {
   readonly machines: readonly (string | FakeMachineOptions)[];
   /** Default `"test"`, the site of `testRun`. */
   readonly site?: string;
-  /** How long a lost machine has to come back by itself. Default 30 s. */
+  /** The grace period: how long an unresponsive machine has to come back by itself. Default 30 s. */
   readonly patience?: Duration;
-  /** What differs from the default policy from the start. The guards `watts` and `quiet` exist only if it configures them. */
+  /** Initial overrides of the default policy. The guards `watts` and `quiet` exist only if they are configured here. */
   readonly policy?: Partial<FakePolicy>;
   /** If true, the cluster's API answers only while etcd has a majority. Default false: it always answers. */
   readonly etcd?: boolean;
   /** Called for each request of Lightsout when it reaches a machine, before it takes effect. */
   readonly onReached?: (sent: Sent) => void;
-  /** Called when a disk is wiped or installed on. By default it is a violation unless the disk is the declared one at that moment. */
+  /**
+   * Called when a disk is wiped or Talos is installed on it. By default, a write to any disk but the currently declared one is a violation.
+   */
   readonly onWritten?: (written: Written) => void;
 }
 

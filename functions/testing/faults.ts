@@ -28,7 +28,7 @@ export interface FakeApi extends OldFakeApi {
   readonly applied: string[];
   /** What `cluster.load` returns. Default: nothing, so the pods of every machine fit elsewhere. */
   load: Load;
-  /** While it is not `reachable`, it answers 429 instead of nothing. */
+  /** While `reachable` is false, the API responds with HTTP 429 instead of refusing connections. */
   isBusy?: boolean;
   /** A Node that is Unknown has `readySince`, as in a real cluster. Default false. */
   datesUnknownNodes?: boolean;
@@ -43,7 +43,7 @@ export interface FakeChecks {
   readonly failing: Map<string, string>;
   /** How long a Job runs. Default 30 s. */
   jobMs: number;
-  /** Creating a Job is refused, as without the right. */
+  /** The API refuses to create Jobs, as if Lightsout lacked the permission. */
   refusesJobs?: boolean;
   /** Why the pods of Jobs stay Pending, such as `ImagePullBackOff`. */
   pending?: string | undefined;
@@ -55,7 +55,7 @@ interface FakeJob {
   readonly name: string;
   readonly check: string;
   readonly machine: string;
-  /** When it was created, on the monotonic clock, and whether its Node was cordoned then. */
+  /** When the Job was created, on the monotonic clock. `wasCordoned` says whether its Node was cordoned then. */
   readonly at: number;
   readonly wasCordoned: boolean;
   isRemoved: boolean;
@@ -69,11 +69,11 @@ export interface BmcFaults {
   answerMs: number;
   /** Answers neither reads nor writes; nothing reaches it. */
   silent: boolean;
-  /** Answers nothing but a request to restart, which ends this unless it is `broken`. */
+  /** The BMC answers only a request to restart it. The restart ends the hang, unless the BMC is `broken`. */
   hung?: boolean;
-  /** It stays `silent` when its mains are cut and return. Default false: that revives it. */
+  /** The BMC stays `silent` or `hung` after its outlets are power-cycled. Default false: the power cycle revives the BMC. */
   broken: boolean;
-  /** From the return of mains until it answers. Default 60 s. */
+  /** How long the BMC takes to respond after its outlets are turned on. Default 60 s. */
   startMs: number;
   /** Does not answer for this many milliseconds after each accepted request. Default 0. */
   silentAfterMs: number;
@@ -85,27 +85,38 @@ export interface BmcFaults {
   unreachable: number;
   /** Reports the requested power state at once, before the power has changed. */
   reportsEarly: boolean;
-  /** With `reportsEarly`: at most this long before the power changes. */
+  /** Limits `reportsEarly`: the new state is reported at most this many milliseconds before the power changes. */
   earlyMs?: number;
   /** Reports `PoweringOff` or `PoweringOn` until the power has changed. */
   transitional: boolean;
-  /** It is a KVM whose wire to the power LED is loose: a silent machine seems off, and `on` presses a button that toggles. */
+  /**
+   * The BMC is a KVM with a loose wire to the power LED: an unresponsive machine seems off, and `on` presses the power button, which
+   * toggles the power.
+   */
   looseLed: boolean;
-  /** The power state that it reports instead of the real one. */
+  /** The power state that the BMC reports instead of the real one. */
   reads: PowerStatus | undefined;
-  /** The identity that it reports; default the one in the inventory. */
+  /** The identity that the BMC reports. Default: the identity in the inventory. */
   identity: Partial<BmcIdentity>;
   activity: Activity;
-  /** The signal that moves `delayMs` after a start through the firmware. A stage returns when the firmware is done. Default: none. */
+  /**
+   * The boot signal, which changes `delayMs` after a boot through the firmware. A signal of the kind `stage` changes back when the firmware
+   * has finished. Default: none.
+   */
   bootSignal?: { readonly kind: BootSignalKind; readonly delayMs?: number; readonly bmcStartedAt?: number } | undefined;
-  /** Its last reset also changes when the machine restarts through the firmware with the power on, as after a watchdog. Default false. */
+  /**
+   * The BMC's `lastReset` value also changes when the machine restarts through the firmware with the power on, as after a watchdog reset.
+   * Default false.
+   */
   reportsResets?: boolean;
   /** This many boot overrides are accepted but not kept. */
   forgetsOverrides: number;
   log: LogEntry[];
   /** Refuses every request as busy, without effect, until this time on the monotonic clock. Reads are answered. */
   busyUntil?: number | undefined;
-  /** Is busy in the same way for this many milliseconds after each accepted request, as an iDRAC10 is after a power-off. */
+  /**
+   * The BMC is busy, as with `busyUntil`, for this many milliseconds after each accepted request. An iDRAC10 does that after a power-off.
+   */
   busyAfterMs?: number | undefined;
   /** Refuses a request with the error that this returns, before anything is done. */
   refuses: (verb: ActVerb) => Error | undefined;
@@ -121,9 +132,9 @@ export interface HostFaults {
   shutdownMs: number;
   /** The machine never comes up after it is powered on. */
   neverBoots: boolean;
-  /** What its firmware does when mains return: start, stay off, or return to the state from before. Default `on`. */
+  /** What the firmware does when outlet power returns: power on, stay off, or restore the previous state. Default `on`. */
   whenMainsReturn: "on" | "off" | "last";
-  /** It has a power supply that none of the outlets feeds. */
+  /** The machine has a power supply that is not connected to any of the outlets. */
   hasOtherSupply: boolean;
   /** How many GPUs are missing. Default 0. */
   gpusMissing: number;
@@ -132,18 +143,18 @@ export interface HostFaults {
   /** The cores and the extended resources that its Node reports. Default: none. */
   cores?: number;
   resources?: Record<string, number>;
-  /** The ports that its Talos reports. Default: none. */
+  /** The network links and the RDMA ports that the machine's Talos reports. Default: none. */
   links?: TalosDevice[];
   rdmaPorts?: TalosDevice[];
   /** From Ready until the Node offers its GPUs. With a real kubelet that takes some seconds. Default 0. */
   gpusLateMs?: number;
-  /** A DRA driver offers its GPUs, and no device plugin. */
+  /** The machine's GPUs are offered by a DRA driver instead of a device plugin. */
   hasDra?: boolean;
   /** The Node reports that it is not ready, for this reason. */
   sick: string | undefined;
   /** The kubelet still reports, but no longer renews its lease. */
   leaseStuck: boolean;
-  /** The duration of its lease, which the kubelet renews after a quarter of that. Default 40. */
+  /** The duration of the Node's lease. The kubelet renews the lease after a quarter of this time. Default 40. */
   leaseSeconds?: number;
   /** The kubelet answers requests, whatever state the Node shows. */
   kubeletAnswers: boolean;
@@ -151,14 +162,14 @@ export interface HostFaults {
   isUnrouted?: boolean;
   /** Volumes stay attached in spite of the out-of-service taint. */
   volumesStuck: boolean;
-  /** What it draws while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */
+  /** The machine's power draw while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */
   watts: { standby: number; idle: number; busy: number };
 }
 
 /** One simulated outlet. Everything may be changed at any time. */
 export interface FakeOutlet {
   readonly name: string;
-  /** The machine whose cord is in it. Default: the machine for which it is configured. */
+  /** The machine that is plugged into the outlet. Default: the machine for which the outlet is configured. */
   feeds: string | undefined;
   deviceId: string | undefined;
   hasMeter: boolean;
@@ -168,19 +179,19 @@ export interface FakeOutlet {
   losesAnswers: boolean;
   /** This many requests are accepted but have no effect. */
   ignores: number;
-  /** Its state cannot be read while it is off, as with a script that exits with the wrong code. */
+  /** The outlet's state cannot be read while it is off, as with a script that exits with the wrong code. */
   isUnreadableWhileOff?: boolean;
   /** Refuses to switch as busy, without effect, until this time on the monotonic clock. */
   busyUntil?: number | undefined;
-  /** Its relay is welded: it reports what it was told, and delivers power all the same. */
+  /** The relay is welded shut: the outlet reports the requested state, but always delivers power. */
   welded: boolean;
   /** Reports `unknown` until it is switched again. */
   unsure: boolean;
-  /** Its last report is an old `off`, whatever it is now. That ends when it switches. */
+  /** The outlet's last report is a stale `off`, whatever its real state. This ends when the outlet is switched on, or from on to off. */
   oldOff?: boolean;
-  /** The position of its switch. */
+  /** Whether the outlet is switched on. */
   isOn(): boolean;
-  /** Switches it, as its button does. `ours` means that Lightsout did it. */
+  /** Switches the outlet, as its button does. `ours` means that Lightsout did it. */
   press(to: "on" | "off", ours?: boolean): void;
 }
 
@@ -194,24 +205,26 @@ export interface FakePod {
   readonly notReady?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
-  /** It only serves its own machine, as Longhorn's instance manager does. */
+  /** The pod only serves its own machine, as Longhorn's instance manager does. */
   readonly ofMachine?: boolean;
   readonly hostPath?: boolean;
   /** It uses a PersistentVolumeClaim. */
   readonly hasClaims?: boolean;
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService?: boolean;
-  /** Those of its machine's `volumes` that it mounts. */
+  /** The entries of the machine's `volumes` that the pod mounts. */
   readonly volumes?: readonly string[];
-  /** When it arrived on the machine, ISO 8601. Default: unknown. */
+  /** When the pod arrived on the machine, in ISO 8601. Default: unknown. */
   readonly since?: string;
   /** The PodDisruptionBudget that blocks the pod's eviction. */
   readonly blockedBy?: string;
-  /** It is marked for deletion and its containers have ended, but it stays until the test removes it, as with a volume that is busy. */
+  /** The pod is marked for deletion and its containers have ended, but it stays until the test removes it, as with a busy volume. */
   readonly terminating?: boolean;
-  /** What is special about its Deployment or ReplicaSet: it has the strategy Recreate, or cannot be read. */
+  /** What is special about the pod's Deployment or ReplicaSet: it has the strategy Recreate, or cannot be read. */
   readonly controller?: "recreate" | "unreadable";
-  /** It was evicted, and stays marked for deletion until its kubelet confirms that, or its Node is tainted out of service. */
+  /**
+   * The pod was evicted. It stays marked for deletion until its kubelet confirms the deletion, or its Node gets the out-of-service taint.
+   */
   readonly evicted?: boolean;
 }
 

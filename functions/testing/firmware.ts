@@ -5,7 +5,7 @@ import type { Timeline } from "./timeline.ts";
 export interface FakeFirmware {
   bios: string;
   attributes: Record<string, BiosValue>;
-  /** The values that a setting accepts. Any other accepts all values of its type. */
+  /** The values that each BIOS setting accepts. A setting that is not listed accepts all values of its type. */
   readonly registry: Record<string, readonly BiosValue[]>;
   /** The attributes that a new BIOS resets or adds. */
   attributesOfNewBios?: Record<string, BiosValue>;
@@ -21,7 +21,7 @@ export interface FakeFirmware {
   fault?: "task-fails" | "no-effect" | "hides-task" | "never-ends" | "restarts-host" | undefined;
   /** Until when a chip is being written, on the monotonic clock. */
   writesUntil: number;
-  /** What the next start of the host or of the BMC applies. */
+  /** The staged updates, which the next start of the host or of the BMC applies. */
   readonly staged: { bios?: (() => void) | undefined; bmc?: (() => void) | undefined };
 }
 
@@ -43,7 +43,9 @@ export const createFakeFirmware = (): FakeFirmware => ({
   staged: {},
 });
 
-/** Applies what waits for a start through the firmware. Returns how long that delays the boot. */
+/**
+ * Applies the pending BIOS settings and a staged BIOS update, as a boot through the firmware does. Returns how long that delays the boot.
+ */
 export function applyAtBoot(firmware: FakeFirmware, timeline: Timeline): number {
   if (firmware.fault !== "no-effect") Object.assign(firmware.attributes, firmware.pending);
   firmware.pending = {};

@@ -1,7 +1,7 @@
 import type { GpuReport } from "#adapters/cluster/port.ts";
 import { stableId } from "#events";
 
-/** The ways in which a machine starts anew, from the weakest to the strongest. */
+/** The kinds of restart, from the weakest to the strongest. */
 const restarts = ["kexec", "reboot", "cold-cycle", "mains"] as const;
 type Restart = (typeof restarts)[number];
 
@@ -9,15 +9,18 @@ type Restart = (typeof restarts)[number];
 export interface GpuFailure {
   /** Which GPU, counted from 0. Default 0. */
   readonly gpu?: number;
-  /** Default 79: it falls off the bus. */
+  /** The Xid that the driver logs. Default 79: the GPU has fallen off the bus. */
   readonly xid?: number;
-  /** The weakest restart that cures it. Default `cold-cycle`. */
+  /** The weakest restart that fixes the GPU. Default `cold-cycle`. */
   readonly curedBy?: Restart | "never";
   /** The number of a recovery action that the driver then asks for with Xid 154: 1 is a reset of the GPU, 2 a reboot. */
   readonly asks?: number;
-  /** Default `python`. */
+  /** The process name in the Xid message. Default `python`. */
   readonly process?: string;
-  /** `init`: no Xid; the card stays on the bus, and the driver cannot start it. `taint`: no line at all; only the DRA driver tells. */
+  /**
+   * How the failure shows. With `init` there is no Xid: the card stays on the bus, and the driver cannot initialize it. With `taint`
+   * nothing is logged, and only the DRA driver reports the failure.
+   */
   readonly shows?: "xid" | "init" | "taint";
 }
 
@@ -30,15 +33,18 @@ export interface FakeGpu {
 
 /** The GPUs of a simulated machine, and what their driver logs. The fakes and the lab both use it. */
 export interface FakeGpus {
-  /** All cards, also those that have failed. Put another one in to replace a card. */
+  /** All cards, including those that have failed. To replace a card, put a new object in its place. */
   readonly cards: FakeGpu[];
   driver: string;
   /** What NVSentinel reports in the conditions of the Node, and the DRA driver in its taints. */
   conditions: GpuReport[];
   taints: GpuReport[];
-  /** Whether the DRA driver checks the health of the cards. It then reports one that falls off the bus, without saying which. */
+  /** Whether the DRA driver checks the health of the cards. If so, it reports that a card has fallen off the bus, but not which card. */
   checksHealth?: boolean;
-  /** Logs an Xid and makes the GPU unusable until it is cured. One that fell off the bus is missing after a restart; others log again. */
+  /**
+   * Logs an Xid and makes the GPU unusable until a restart fixes it. After a restart that is too weak, a GPU that fell off the bus is
+   * missing, and any other failed GPU logs its error again.
+   */
   fail(failure?: GpuFailure): void;
   /** Only logs an Xid, as the error of an application does. */
   logXid(xid: number, options?: Pick<GpuFailure, "gpu" | "process">): void;
@@ -46,7 +52,10 @@ export interface FakeGpus {
   onBus(): readonly FakeGpu[];
   /** How many cards cannot be used now. */
   failed(): number;
-  /** Tells the GPUs that the machine has lost its power, or its mains. The next start counts as that kind of restart. */
+  /**
+   * Called when the machine is powered off (`cold-cycle`) or its outlets are turned off (`mains`). The next boot counts as that kind of
+   * restart.
+   */
   lost(what: "cold-cycle" | "mains"): void;
   /** Tells the GPUs that a new kernel has started. */
   started(by: "kexec" | "reboot"): void;
@@ -73,7 +82,7 @@ function cardOf(machine: string, index: number): FakeGpu {
   };
 }
 
-/** @param log takes a message of the kernel */
+/** @param log writes a message to the kernel log */
 export function createFakeGpus(machine: string, count: number, log: (message: string) => void): FakeGpus {
   const cards = Array.from({ length: count }, (_, index) => cardOf(machine, index));
   const failures = new Map<FakeGpu, GpuFailure>();

@@ -20,11 +20,11 @@ export interface FakeMachine {
   readonly node: NodeMarks;
   readonly gpus: FakeGpus;
   readonly firmware: FakeFirmware;
-  /** What keeps it from serving although it answers, and what cures that. */
+  /** The faults that keep the machine from serving although it responds, and what fixes them. */
   readonly sickness: FakeSickness;
   /** How far Talos has booted, and which mistakes of its configuration are in effect. */
   readonly boot: FakeBootSequence;
-  /** What is on its disks, and what runs. */
+  /** The contents of the machine's disks, and the system that is running. */
   readonly system: FakeSystem;
   /** The boot override for the next start, as the BMC keeps it. */
   override: { readonly target: BootTarget; readonly once: boolean; readonly uri?: string };
@@ -33,17 +33,17 @@ export interface FakeMachine {
   volumes: string[];
   /** Requests that reached the BMC or an outlet, in order. */
   readonly writes: readonly { readonly verb: ActVerb; readonly at: number; readonly run: string }[];
-  /** How often each act was really carried out. */
+  /** How often each action was really carried out. */
   readonly did: Did;
-  /** Things that happened but must never happen, as messages. */
+  /** Safety violations: a message for each thing that happened but must never happen. */
   readonly violations: string[];
-  /** The arms under which its Talos has started from the network. */
+  /** The network boot permissions (arms) with which the machine has booted Talos from the network. */
   readonly armsUsed: Set<string>;
   /** The real state of the power. */
   power(): "on" | "off";
   /** Whether its operating system runs, has a configuration and reaches the cluster. */
   up(): boolean;
-  /** Like `up`, but may be called in the middle of a change. */
+  /** Like `up`, but does not advance the simulation, so it may be called during a state change. */
   serves(): boolean;
   /** Whether a reboot or a shutdown hangs in an unmount. Talos has stopped the kubelet and etcd before that. */
   isStuck(): boolean;
@@ -51,9 +51,9 @@ export interface FakeMachine {
   canRunEtcd(): boolean;
   /** Whether it is up, and its kubelet runs. */
   reports(): boolean;
-  /** When its kubelet last reported, on the monotonic clock; the current time while it does. */
+  /** When the kubelet last reported, on the monotonic clock; the current time while the kubelet is reporting. */
   lastReport(): number;
-  /** Whether its kubelet said Ready in that report. */
+  /** Whether the kubelet's last report said Ready. */
   wasReady(): boolean;
   /** In which mode its Talos API answers, apart from faults; `undefined` while it cannot be reached. */
   answers(): "running" | "maintenance" | undefined;
@@ -65,9 +65,9 @@ export interface FakeMachine {
   bootID(): string;
   /** The real boot id. */
   kernel(): string;
-  /** How long ago its last start began. */
+  /** How long ago the machine's last boot began. */
   uptimeMs(): number;
-  /** When it began each start through the firmware, on the monotonic clock. */
+  /** When each boot through the firmware began, on the monotonic clock. */
   readonly firmwareStarts?: readonly number[];
   /** Whether its Node is Ready. */
   isReady(): boolean;
@@ -79,15 +79,15 @@ export interface FakeMachine {
   isolate(cut?: boolean): void;
   /** Switches the power in `inMs` milliseconds. `ours` means that Lightsout did it, and not somebody or something else. */
   press(to: "on" | "off", inMs?: number, ours?: boolean): void;
-  /** Takes its mains away, or gives them back. Its outlets call this. */
+  /** Removes or restores the machine's outlet power. The machine's outlets call this. */
   feed(hasMains: boolean, ours?: boolean): void;
-  /** Whether its BMC has mains, and has started since they returned. */
+  /** Whether the BMC has outlet power, and has finished starting since the power returned. */
   bmcRuns(): boolean;
   /** Records a request that has reached the BMC. */
   take(verb: ActVerb, run: string): void;
   /** Asks the operating system to shut down. */
   shutDown(ours?: boolean): void;
-  /** Takes Talos down because of an act of Lightsout. `before` is the last thing that Talos does. */
+  /** Shuts down or reboots Talos because of an action of Lightsout. `before` runs just before Talos goes down. */
   goDown(ending: "kexec" | "firmware" | "off", before?: () => void): void;
   /** Gives a configuration to Talos in maintenance mode, which then installs itself. */
   install(configuration: string): void;
@@ -103,7 +103,7 @@ export interface Did {
   taint: number;
   untaint: number;
   drain: number;
-  /** From here to `etcdRemove`: acts of Lightsout that Talos has carried out. */
+  /** The counters from here to `etcdRemove` count the actions of Lightsout that Talos has carried out. */
   reboot: number;
   shutdown: number;
   reset: number;
@@ -112,7 +112,7 @@ export interface Did {
   apply: number;
   bootstrap: number;
   etcdRemove: number;
-  /** How often its system was wiped, and how often it was installed on its disk, no matter by whom. */
+  /** How often Talos was wiped from the machine's disk (`wipe`) and installed on it (`install`), no matter by whom. */
   wipe: number;
   install: number;
   /** How often missing labels or taints were set, and how often a serving certificate was approved. */
@@ -127,10 +127,10 @@ export const nothingDone = (): Did => ({
   ...{ wipe: 0, install: 0, settle: 0, approve: 0 },
 });
 
-/** What people and programs have set on its Node. */
+/** What operators and programs have set on a fake machine's Node. */
 export interface NodeMarks {
   exists: boolean;
-  /** How often Lightsout has deleted it. Each new Node has another uid. */
+  /** How often Lightsout has deleted the Node. Each new Node has a different uid. */
   deletions: number;
   /** False for a restored Node until its kubelet is up. */
   reported: boolean;
@@ -194,7 +194,7 @@ const outlastsTaint = (pod: FakePod): boolean => Boolean(pod.daemonSet || pod.mi
 /** Whether the out-of-service taint has marked the pod for deletion. */
 export const isEvictedByTaint = ({ node }: FakeMachine, pod: FakePod): boolean => node.taintedAt !== undefined && !outlastsTaint(pod);
 
-/** Whether a pod that stays in spite of that taint mounts the volume. */
+/** Whether the volume is mounted by a pod that stays in spite of the out-of-service taint. */
 export const staysAttached = ({ pods }: FakeMachine, volume: string): boolean =>
   pods.some((pod) => outlastsTaint(pod) && pod.volumes?.includes(volume));
 

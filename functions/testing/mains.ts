@@ -5,7 +5,10 @@ import type { Surroundings } from "./boot.ts";
 import type { FakeOutlet } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 
-/** Creates the outlets of all machines. A machine has mains while one of its cords is live, or if it has no cord in any of them. */
+/**
+ * Creates the outlets of all machines. A machine has power while at least one of its outlets is live, or if it is plugged into none of
+ * them.
+ */
 export function createFakeMains(machines: readonly FakeMachine[], reached: Surroundings["reached"], clock: Clock) {
   const all: FakeOutlet[] = [];
   const isLive = (outlet: FakeOutlet) => outlet.isOn() || outlet.welded;

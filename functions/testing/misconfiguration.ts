@@ -5,17 +5,23 @@ import { type FakeSystem, revertUpgrade } from "./system.ts";
 
 /** The mistakes that are in effect. Each is the value of the line with the same key in the fake configuration. */
 export interface Mistakes {
-  /** Such as `max-pod`. The kubelet exits at every start, until the line is removed. */
+  /** An unknown kubelet flag, such as `max-pod`. The kubelet exits at every start, until the line is removed. */
   readonly badKubeletFlag?: string | undefined;
   /** The machine is unreachable, until the line is removed. */
   readonly badAddress?: string | undefined;
-  /** Such as `nut-client`. The extension's service waits until the line is removed, and a boot waits for that service. */
+  /**
+   * An extension without its configuration, such as `nut-client`. The extension's service waits until the line is removed, and a boot waits
+   * for that service.
+   */
   readonly unconfiguredExtension?: string | undefined;
-  /** Such as `listen-metric-urls`. etcd exits at every start. Talos reads etcd's arguments only at boot. */
+  /** An unknown etcd flag, such as `listen-metric-urls`. etcd exits at every start. Talos reads etcd's arguments only at boot. */
   readonly badEtcdFlag?: string | undefined;
-  /** Such as `/etc/multipath.conf`. The next boot stops before the kubelet and etcd start. */
+  /** A file that Talos may not create, such as `/etc/multipath.conf`. The next boot stops before the kubelet and etcd start. */
   readonly badFile?: string | undefined;
-  /** Such as `EPHEMERAL`, which has a plain file system and is to be encrypted. The next boot waits until the line is removed. */
+  /**
+   * A volume, such as `EPHEMERAL`, that has a plain file system but is configured as encrypted. The next boot waits until the line is
+   * removed.
+   */
   readonly badVolume?: string | undefined;
 }
 
@@ -47,7 +53,7 @@ interface Host {
   servicesStarted(): void;
 }
 
-/** Follows `system.configuration`, whoever sets it. */
+/** Creates the boot sequence of a fake machine. It reacts to every change of `system.configuration`, whoever makes the change. */
 export function createFakeBootSequence(host: Host): FakeBootSequence {
   const { system } = host;
   let configuration = system.configuration;

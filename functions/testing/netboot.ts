@@ -25,7 +25,8 @@ export interface FakeNetboot extends Netboot, OldFakeNetboot {
   /** Machines whose boot assets are not available, each with the reason. */
   readonly missing: Map<string, string>;
   /**
-   * Called when a machine asks what to boot. Returns its profile, whether its disk is wiped first, and the arm's name; or `undefined` to boot from its disk.
+   * Called when a machine asks what to boot. Returns its boot profile, whether its disk is wiped first, and the name of its network boot
+   * permission (`arm`). Returns `undefined` if the machine should boot from its disk.
    */
   ask(machine: string): { readonly profile: BootProfile; readonly wiping: boolean; readonly arm: string } | undefined;
   /** Called when a machine has loaded what it was offered. */
@@ -39,7 +40,10 @@ export interface FakeNetboot extends Netboot, OldFakeNetboot {
   isArmed(machine: string): boolean;
 }
 
-/** Keeps arms in memory, by the rules of the real ones: only one run at a time can arm a machine, and an arm is used once and expires. */
+/**
+ * Keeps network boot permissions (arms) in memory, with the same rules as the real port: only one run at a time can arm a machine, and an
+ * arm is used only once and expires.
+ */
 export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): FakeNetboot {
   const arms = new Map<string, Arm>();
   const read = (machine: string): Arm | undefined => {

@@ -7,13 +7,13 @@ type PublicKubeconfig = PublicPorts["kubeconfig"];
 
 /** The kubeconfig of the fake cluster. */
 export interface FakeKubeconfig extends PublicKubeconfig {
-  /** Every kubeconfig that was kept, oldest first. */
+  /** Every kubeconfig that was saved with `keep`, oldest first. */
   readonly texts: string[];
-  /** If set, keeping a kubeconfig fails with this message. */
+  /** If set, `keep` fails with this message. */
   fails: string | undefined;
 }
 
-/** @param isNew the cluster has not been created, so there is no kubeconfig until one is kept */
+/** @param isNew the cluster has not been created, so there is no kubeconfig until one is saved */
 export function createFakeKubeconfig(isNew = false): FakeKubeconfig & Kubeconfig {
   const kubeconfig: FakeKubeconfig & Kubeconfig = {
     texts: [],
@@ -31,7 +31,7 @@ export function createFakeKubeconfig(isNew = false): FakeKubeconfig & Kubeconfig
 
 /** The CNI of the fake cluster, which gives its pods a network. */
 export interface FakeCni extends Cni {
-  /** How often it was installed. */
+  /** How often the CNI was installed. */
   installed: number;
   /** If set, the installation fails with this message. */
   fails: string | undefined;

@@ -1,10 +1,10 @@
-// A site's test may pass ports that it wrote by hand for an earlier release. They lack newer members, which the runbooks require.
+// A site's test may pass handwritten ports that were made for an earlier release. Such ports lack newer members that the runbooks require.
 import { type FunctionSpec, UnsupportedError } from "#events";
 import type { PublicPorts } from "../define.ts";
 
 const nothing = async (): Promise<undefined> => undefined;
 
-/** Returns the port itself if it is complete, because a test may replace its methods later. */
+/** Adds the missing members to a port. A complete port is returned unchanged, because a test may replace its methods later. */
 function withMissing(port: object | undefined, members: object): object {
   const missing = Object.entries(members).filter(([name]) => Reflect.get(port ?? {}, name) === undefined);
   return port && missing.length === 0 ? port : Object.assign(Object.create(port ?? null), Object.fromEntries(missing));

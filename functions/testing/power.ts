@@ -24,15 +24,15 @@ const everything: readonly Capability[] = [
 
 const darkLed: PowerStatus = { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
 
-/** What the inventory has for ways that cannot prove off. */
+/** The inventory settings for the power methods that cannot confirm that a machine is off. */
 export const limitedBmcs = {
   wol: { bmc: { kind: "wol", address: "10.0.20.255", can: ["on"] }, offFor: "1m" },
   kvm: { bmc: { kind: "redfish", address: "10.0.10.9", can: ["on", "off", "graceful-off", "reset"] } },
 } as const satisfies Record<string, Partial<Machine>>;
 
 /**
- * The power port of one simulated machine. Like the real ones, it requires a permit, checks the identity of the BMC, and passes the gate
- * last.
+ * The power port of one simulated machine. Like the real ports, it requires a permit, checks the identity of the BMC, and calls the
+ * permit's `gate` last, just before the request.
  */
 export function createFakePower(
   machine: FakeMachine,
@@ -66,13 +66,13 @@ export function createFakePower(
   const status = (): PowerStatus => {
     if (bmc.reads) return bmc.reads;
     if (bmc.looseLed && !lives()) return darkLed;
-    const is = machine.power();
+    const actual = machine.power();
     const to = machine.asked();
-    if (to !== undefined && to !== is) {
+    if (to !== undefined && to !== actual) {
       if (bmc.transitional) return { state: "unknown", raw: to === "off" ? "PoweringOff" : "PoweringOn" };
       if (bmc.reportsEarly && machine.asked(bmc.earlyMs)) return { state: to, raw: to === "off" ? "Off" : "On" };
     }
-    return { state: is, raw: is === "off" ? "Off" : "On" };
+    return { state: actual, raw: actual === "off" ? "Off" : "On" };
   };
 
   const write = async (permit: Permit, verb: ActVerb, effect: () => void): Promise<Receipt> => {
@@ -238,7 +238,7 @@ export function createFakePower(
       await permit.gate();
       reached({ machine: name, verb: "power-on", run: permit.run });
       machine.take("power-on", permit.run);
-      // A packet is never refused: a card that is deaf, or whose machine runs, ignores it.
+      // A Wake-on-LAN packet is never refused. The network card ignores it if the card is not listening or the machine is already on.
       if (!isSilent() && bmc.ignores-- <= 0 && machine.power() === "off") machine.press("on", bmc.latencyMs, true);
       return { did: "sent", answer: "magic packets" };
     },

@@ -8,25 +8,31 @@ import { isRunbook } from "../rules/traits.ts";
 import wake from "../wake.ts";
 import { acceptingOlderPorts } from "./older-ports.ts";
 
-/** Adds the runbooks that steps such as `step.restart` start. Tests of older functions expect that the events which they emit start nothing. */
+/**
+ * Adds the runbooks that steps such as `step.restart` start. Functions of an older API version get none, because their tests expect emitted
+ * events to start no run.
+ */
 function withRunbooks(spec: FunctionSpec, others: readonly FunctionSpec[] = []): readonly FunctionSpec[] {
   if (spec.apiVersion !== 2) return others;
   const isMissing = (runbook: FunctionSpec): boolean => ![spec, ...others].some(({ id, on }) => id === runbook.id || on === runbook.on);
   return [...others, ...[powerCycle, machineReboot, powerOff, powerOn, wake].filter(isMissing).map(acceptingOlderPorts)];
 }
 
-/** The restarts of a site's function follow the same rules as on a site. */
+/** Marks a site's function as tested, so that its restarts follow the same rules in a test as in production. */
 const asTested = (spec: FunctionSpec): FunctionSpec =>
   spec.apiVersion === 2 && !spec.own && !isRunbook(spec) ? { ...spec, isTested: true } : spec;
 
-/** Lets a millisecond of real time pass before each replay, so that code which depends on `Date.now()` differs as it would on a site. */
+/**
+ * Lets a millisecond of real time pass before each replay, so that code that depends on `Date.now()` gets a different value, as it would in
+ * production.
+ */
 function withTimeBetweenReplays(spec: FunctionSpec): FunctionSpec {
   if (!spec.declaration) return spec;
   const unchanging = new Int32Array(new SharedArrayBuffer(4));
   return {
     ...spec,
     handler(context) {
-      // A timer would let fake time run on, and a test may have replaced the timers.
+      // Block the thread instead of using a timer: a timer would let fake time advance, and a test may have replaced the timers.
       Atomics.wait(unchanging, 0, 0, 1);
       return spec.handler(context);
     },

@@ -80,7 +80,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
   const look = (force = false) => {
     if (!changed() && !force) return;
     if (api.reachable) scheduler.bind();
-    // The pods that were just bound are part of what the next look compares with.
+    // Update the change detector, so that the pods that were just bound do not count as a change in the next check.
     changed();
     const before = shown;
     shown = api.reachable ? kept(shown, read()) : undefined;

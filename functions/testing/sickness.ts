@@ -2,7 +2,7 @@ import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartKind } from "#events";
 import type { Timeline } from "./timeline.ts";
 
-/** What can end a sickness, from the weakest to the strongest. `restart` is that of the failed service. */
+/** What can end a sickness, from the weakest to the strongest. `restart` restarts the failed service, and `hands` is manual work. */
 const cures = ["restart", "reboot", "power-cycle", "hands"] as const;
 export type Cure = (typeof cures)[number];
 
@@ -34,7 +34,7 @@ const usualCures = {
   "failed-part": "hands",
   /** The next reboot or shutdown stops the kubelet and never ends. Talos goes on answering. */
   "hangs-at-shutdown": "power-cycle",
-  /** The machine does not survive kexec, and starts well through its firmware. */
+  /** The machine hangs after a kexec, but boots normally through its firmware. */
   "hangs-in-kexec": "hands",
 } as const satisfies Record<string, Cure>;
 export type SicknessKind = keyof typeof usualCures;
@@ -42,11 +42,11 @@ export type SicknessKind = keyof typeof usualCures;
 export interface SicknessOptions {
   /** The weakest cure that ends it. The default depends on the kind. */
   readonly curedBy?: Cure;
-  /** It begins when the machine next starts, and not now. */
+  /** The sickness begins at the machine's next boot instead of now. */
   readonly atNextStart?: boolean;
   /** The period of `flapping` (default 10 minutes) and `keeps-restarting` (default 20). */
   readonly everyMs?: number;
-  /** For `missing-gpus`. Default: all. */
+  /** For `missing-gpus`: how many GPUs are missing. Default: all. */
   readonly count?: number;
   /** For `failed-extension`. Default `ext-nvidia-persistenced`. */
   readonly service?: string;
@@ -61,7 +61,7 @@ export interface SicknessOptions {
 /** A sickness that a machine has now. */
 export interface Sickness extends Required<Omit<SicknessOptions, "atNextStart">> {
   readonly kind: SicknessKind;
-  /** On the monotonic clock. */
+  /** When the sickness began, on the monotonic clock. */
   readonly since: number;
 }
 
@@ -74,9 +74,9 @@ export interface FakeSickness {
   begin(kind: SicknessKind, options?: SicknessOptions): void;
   of(kind: SicknessKind): Sickness | undefined;
   all(): readonly Sickness[];
-  /** A person mends this sickness, or all. After work on the hardware they start the machine again, if it was on. */
+  /** Simulates an operator who fixes this sickness, or all sicknesses. After a hardware fix, the machine restarts if it was on. */
   mend(kind?: SicknessKind): void;
-  /** Tells it that Talos has restarted this service. */
+  /** Called when Talos has restarted this service. */
   restarted(service: string): void;
 }
 
@@ -88,11 +88,11 @@ interface Body {
     readonly facts: { readonly gpus: number };
     readonly node: { readonly taints: Record<string, string> };
   };
-  /** Makes a change after the machine has noted its state. */
+  /** Makes a change after the machine has recorded its state. */
   change(work: () => void): void;
   /** Restarts the machine through its firmware, if it is on. */
   restart(): void;
-  /** Takes a message of the kernel. */
+  /** Writes a message to the kernel log. */
   log(message: string): void;
 }
 
@@ -107,7 +107,7 @@ const partEvents: Readonly<Record<PartKind, string>> = {
   drive: "Fault detected on drive 0 in disk drive bay 1.",
 };
 
-/** `started` tells it that a new kernel starts, and by which cure. */
+/** Creates the sicknesses of one machine. The machine calls `started` at each boot, with the cure that this kind of boot amounts to. */
 export function createFakeSickness(body: Body): FakeSickness & { started(by: Cure): void } {
   const { timeline } = body;
   let present: readonly Sickness[] = [];

@@ -1,4 +1,4 @@
-// What Kubernetes, Talos and the BMC show of a machine's sicknesses, in their own words.
+// How Kubernetes, Talos and the BMC report a machine's sicknesses, with the messages of the real programs.
 import type { BootError, MachineStatus, TalosService } from "#adapters/os/port.ts";
 import type { Hardware, PartKind } from "#events";
 import { runtimeCrashEvent } from "./deadlines.ts";
@@ -77,7 +77,7 @@ export function bootErrorsOf({ boot }: FakeMachine): BootError[] {
   return [{ source: "task", name: "writeUserFiles", message, isConfiguration: true }];
 }
 
-/** The services as Talos lists them, each with its last event. A boot that has stopped has not registered the later ones. */
+/** The services as Talos lists them, each with its last event. If the boot has stopped, the later services are not registered yet. */
 export function servicesOf(machine: FakeMachine): TalosService[] {
   const early = [healthy("apid"), healthy("containerd")];
   if (bootErrorsOf(machine).length > 0) return early;
@@ -93,7 +93,10 @@ export function servicesOf(machine: FakeMachine): TalosService[] {
   ];
 }
 
-/** `servicesCheck` in internal/app/machined/pkg/controllers/runtime/machine_status.go of Talos 1.13.9 misses an extension that waits. */
+/**
+ * The service problems that Talos reports in its machine status. An extension that is waiting is left out, as in `servicesCheck` in
+ * internal/app/machined/pkg/controllers/runtime/machine_status.go of Talos 1.13.9.
+ */
 function serviceProblemsOf(machine: FakeMachine): string[] {
   const services = servicesOf(machine);
   const running = services.filter(({ state }) => state === "Running");

@@ -6,11 +6,11 @@ export interface FakeSlot {
   /** With `v`, such as `v1.13.9`. */
   readonly version: string;
   readonly schematic: string | undefined;
-  /** It is signed for Secure Boot. */
+  /** The image is signed for Secure Boot. */
   readonly secureBoot?: boolean;
-  /** Default `metal`. */
+  /** The Talos platform. Default `metal`. */
   readonly platform?: string;
-  /** The Image Factory that built it; default the public one. */
+  /** The Image Factory that built the image. Default: the public Image Factory. */
   readonly factory?: string;
   /** The repository of the installer, if it is a site's own. */
   readonly own?: string;
@@ -20,13 +20,13 @@ export interface FakeDisk {
   readonly device: string;
   readonly serial: string;
   readonly wwid?: string;
-  /** Bytes. */
+  /** The size in bytes. */
   readonly size: number;
-  /** Foreign signatures on it, such as `bluestore`. */
+  /** The signatures of data on the disk that does not belong to Talos, such as `bluestore`. */
   found: string[];
-  /** The labels of system volumes that have a partition of their own on it, such as `ETCD`. */
+  /** The labels of the system volumes that have their own partition on this disk, such as `ETCD`. */
   volumes?: string[];
-  /** Talos is installed on it. */
+  /** Talos is installed on this disk. */
   system: boolean;
 }
 
@@ -52,20 +52,20 @@ export interface FakeSystem {
   staged: string | undefined;
   /** The first boot after an upgrade is not confirmed yet. This is the state on the disk, which Talos may not show yet. */
   upgradePending: boolean;
-  /** The last installer that Talos has logged in this boot, from 1.13 on. Unset it for a log that has rotated. */
+  /** The last installer run that Talos has logged in this boot, from Talos 1.13 on. Unset it to simulate a rotated log. */
   lastUpgrade?: InstallerRun | undefined;
   /** The address at which the machine answers while it waits for its configuration, if that is not its usual address. */
   passingAddress: string | undefined;
   stage: "booting" | "installing" | "maintenance" | "running" | "rebooting" | "shutting-down" | "resetting" | "upgrading";
   extensions: { name: string; version: string }[];
-  /** The extensions in each schematic. The machine has those of the one that runs, besides `extensions`. */
+  /** The extensions in each schematic. The machine has the extensions of the running schematic in addition to `extensions`. */
   readonly schematics: Map<string, readonly string[]>;
   /** The services that Talos has restarted on request, in order. */
   readonly restarted: string[];
   dmesg: string[];
   /** The kernel log at the end of the previous boot. */
   previousDmesg?: readonly string[];
-  /** Called once, when the kernel next logs a line or stops. */
+  /** Callbacks that are each called once, when the kernel next logs a line or stops. */
   readonly followers: Set<() => void>;
   /** Images that were pulled. */
   readonly pulled: Set<string>;
@@ -86,9 +86,9 @@ export interface TalosFaults {
   badComponents?: Readonly<Record<string, string>>;
   /** The versions of Talos whose container runtime exits at every start, each with its log. Talos rolls back after 70 minutes. */
   badRuntimes?: Readonly<Record<string, string>>;
-  /** How long the registry withholds the installer of a first installation. Talos gives up after 20 minutes. */
+  /** How long the installer takes to download in a first installation. Talos gives up after 20 minutes. */
   downloadMs?: number;
-  /** How long it withholds the images of the kubelet and etcd in each boot. */
+  /** How long the images of the kubelet and etcd take to download in each boot. */
   serviceDownloadMs?: number;
   /** A worker gets no certificate until it is installed, as behind a load balancer that does not forward port 50001. */
   closedWhileInstalling?: boolean;
@@ -98,23 +98,23 @@ export interface TalosFaults {
   installMs: number;
   /** A reset fails to wipe this partition, and goes on with the others. */
   unwipeable?: string;
-  /** It has no DHCP reservation, and gets this address when it starts from its disk without a configuration. */
+  /** The machine has no DHCP reservation, and gets this address when it boots from its disk without a configuration. */
   leasedAddress?: string;
-  /** Its API does not answer, although the machine runs. */
+  /** The Talos API does not respond, although the machine is running. */
   silent: boolean;
-  /** It presents a certificate of another cluster. */
+  /** Talos presents a certificate of another cluster. */
   foreign: boolean;
-  /** Its certificate is of this cluster, but has these dates. */
+  /** Talos presents a certificate of this cluster, but with these dates. */
   wrongDate?: WrongDate;
-  /** Acts are carried out, but their responses are lost. */
+  /** Actions are carried out, but their responses are lost. */
   losesAnswers: boolean;
-  /** This many acts never reach the machine. */
+  /** This many actions never reach the machine. */
   unreachable: number;
-  /** Its configuration disables KubePrism. */
+  /** The machine configuration disables KubePrism. */
   lacksKubePrism?: boolean;
-  /** Its cluster endpoint is a TCP load balancer with this address, which accepts connections without a backend. */
+  /** The cluster endpoint is a TCP load balancer with this address, which accepts connections even without a backend. */
   loadBalancer?: string;
-  /** The identity that it reports; default the one in the inventory. */
+  /** The identity that Talos reports. Default: the identity in the inventory. */
   identity: Partial<SystemInformation>;
   /** If set, sequences (reboot, shutdown, reset, legacy upgrade) are acknowledged and end like this, but do nothing. */
   sequences: SequenceEnd | undefined;

@@ -14,7 +14,7 @@ type Calls =
   | "unappliedSettings"
   | "volumes";
 
-/** What a fake Talos does with configurations. `take` throws for one that it refuses, and `diff` is its dry run. */
+/** The configuration calls of a fake Talos. `take` throws if Talos refuses a configuration, and `diff` is a dry run of applying it. */
 export function createFakeConfiguration(
   context: TalosContext,
 ): Required<Pick<Talos, Calls>> & { take(config: string): void; diff(config: string): ConfigAnswer } {
@@ -22,9 +22,9 @@ export function createFakeConfiguration(
   const { name, system, did } = machine;
   const { faults } = system;
   const minor = () => minorOf(system.running?.version ?? "");
-  /** The boot in which the disk was last written. */
+  /** The boot in which the configuration was last written to the disk. */
   let storedIn: string | undefined;
-  /** Stands for the timer that reverts a trial. */
+  /** Identifies the timer that reverts a configuration applied in `try` mode. */
   let trial: object | undefined;
 
   // Until it is installed, Talos looks for the install disk among its own (RuntimeValidate in v1alpha1_validation.go, v1.13.9).
@@ -51,7 +51,9 @@ export function createFakeConfiguration(
     const lines = differences(system.configuration ?? "", config);
     return { mode: "no-reboot", details: lines.length > 0 ? lines.join("\n") : "No changes.", warnings: [] };
   };
-  /** The mode that Talos uses. Every request in another mode than `try` stops the timer of a trial, even a dry run. */
+  /**
+   * Returns the apply mode that Talos uses. Any request in a mode other than `try`, even a dry run, stops the timer that reverts a trial.
+   */
   const admit = (config: string, mode: ApplyMode): ApplyMode => {
     if (mode !== "try") trial = undefined;
     take(config);
@@ -76,7 +78,8 @@ export function createFakeConfiguration(
       read("stored configuration", () =>
         minor() >= 10 && storedIn === machine.kernel() ? (system.staged ?? system.configuration) : undefined,
       ),
-    // Talos 1.13.9 stays ready without them (kernel_param_spec.go and kernel_module_spec.go in internal/app/machined/pkg/controllers/runtime).
+    // Talos 1.13.9 stays ready even if it cannot apply these settings (kernel_param_spec.go and kernel_module_spec.go in
+    // internal/app/machined/pkg/controllers/runtime).
     unappliedSettings: () =>
       read("kernel settings", () => ({
         parameters: (lineOf(system.configuration, "badSysctl")?.split(" ") ?? []).map((key) => `proc.sys.${key}`),

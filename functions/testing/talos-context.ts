@@ -6,9 +6,9 @@ import { addressesOf, hasMoved } from "./symptoms.ts";
 import { roleAllows } from "./talos-roles.ts";
 
 interface ActHow {
-  /** Default `running`. */
+  /** The mode in which Talos must be. Default `running`. */
   readonly from?: "running" | "maintenance";
-  /** The machine that the act is about, if it is another one. The permit is for that machine. */
+  /** The machine that the action affects, if that is not the machine being called. The permit must be for the affected machine. */
   readonly about?: string;
 }
 
@@ -21,13 +21,13 @@ export interface TalosContext {
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
   /** All machines, for the list of discovered members. */
   readonly machines: () => readonly FakeMachine[];
-  /** Those of our certificate. */
+  /** The Talos roles in Lightsout's client certificate. */
   readonly roles: () => readonly string[];
   /** Reads from the machine. Throws like the real port if the machine does not answer. */
   read<T>(operation: string, work: () => T, from?: "running" | "maintenance"): Promise<T>;
   /**
-   * Performs an act: checks the permit and the identity of the machine, passes the gate, does the work, and returns the answer unless a
-   * fault loses it.
+   * Performs an action: checks the permit and the identity of the machine, calls the permit's `gate`, does the work, and returns the
+   * response unless a fault loses it.
    */
   act<T>(permit: Permit, verb: ActVerb, work: () => T, how?: ActHow): Promise<T>;
   /** In which mode the machine answers at the called address; `undefined` if it does not answer there. */
@@ -55,7 +55,10 @@ export function createTalosContext(
   const ends = new Map<string, SequenceEnd>();
   const fail: TalosContext["fail"] = (operation, code, effect, why) => new DeviceError(code, { target: name, operation, effect }, why);
 
-  /** In every boot a worker gets its certificate from a control plane. A world without control planes has them somewhere else. */
+  /**
+   * Whether the Talos API is listening. In every boot, a worker machine first needs a certificate from a control plane. If the fake world
+   * has no control planes, they are assumed to run elsewhere.
+   */
   const listens = () => {
     const from = machine.listensFrom();
     if (options.around.timeline.now() < from) return false;

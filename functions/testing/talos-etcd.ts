@@ -9,7 +9,7 @@ const snapshotEnd = "\nwhole";
 /** Whether these bytes are a complete snapshot of the fake etcd, and not a truncated one. */
 export const isWholeSnapshot = (bytes: Uint8Array): boolean => Buffer.from(bytes).toString().endsWith(snapshotEnd);
 
-/** Talos does not answer while etcd is unavailable. The real port waits this long. */
+/** Talos does not respond to etcd calls while etcd is unavailable. The real port times out after this long. */
 const deadlineMs = 5000;
 
 /** The etcd API of one fake control plane. */

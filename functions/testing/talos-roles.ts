@@ -1,6 +1,7 @@
 import { isAtLeast } from "#events";
 
-// As in Talos 1.9.6 to 1.14: the rules in internal/app/machined/pkg/system/services/machined.go. Files and the configuration need os:admin.
+// The role rules of Talos 1.9.6 to 1.14, from internal/app/machined/pkg/system/services/machined.go. Reading files or the configuration
+// needs os:admin.
 
 const forOperators = ["os-reboot", "os-shutdown", "service-restart", "image pull", "etcd snapshot"];
 const forEtcdBackups = ["etcd members", "etcd status", "etcd alarms", "etcd snapshot"];
@@ -17,14 +18,14 @@ const adminReads = [
 
 /** A call of the fake Talos port. */
 interface Call {
-  /** The name of a read, or the verb of an act. */
+  /** The name of a read, or the verb of an action. */
   readonly operation: string;
   readonly isAct: boolean;
-  /** Of the machine's Talos. */
+  /** The machine's Talos version. */
   readonly version: string;
 }
 
-/** Whether Talos allows a call to a role. */
+/** Whether Talos allows a client with this role to make the call. */
 export function roleAllows(role: string, { isAct, operation, version }: Call): boolean {
   if (role === "os:admin") return true;
   if (role === "os:etcd:backup") return forEtcdBackups.includes(operation);

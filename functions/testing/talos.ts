@@ -15,13 +15,16 @@ import { createFakeUpgrades } from "./talos-upgrade.ts";
 /** How long `follow` takes to report how a sequence ended. */
 const followMs = 3000;
 
-/** KubePrism gives an API server up after four failed checks, 20 s apart. */
+/** KubePrism stops using an API server after four failed checks, 20 s apart. */
 const kubePrismLagMs = 80_000;
 
 /** The services of Talos itself. Its API restarts none of them. */
 const ownServices = ["apid", "auditd", "containerd", "cri", "dashboard", "etcd", "machined", "syslogd", "trustd", "udevd"];
 
-/** The Talos API of one fake machine. Like the real one, it requires a permit, checks who answers, and passes the gate last. */
+/**
+ * The Talos API of one fake machine. Like the real port, it requires a permit, checks the identity of the machine, and calls the permit's
+ * `gate` last, just before the request.
+ */
 export function createFakeTalos(context: TalosContext): Talos {
   const { machine, around, read, act, begin, fail, who } = context;
   const { name, facts, system, did } = machine;
@@ -73,7 +76,7 @@ export function createFakeTalos(context: TalosContext): Talos {
     services: () => read("services", () => servicesOf(machine)),
     reachesApi: () =>
       read("KubePrism status", () => {
-        // It only opens connections, so an API server without etcd counts too.
+        // KubePrism's check only opens a connection, so an API server without etcd counts too.
         const listens = (one: FakeMachine) => one.facts.role === "control-plane" && around.timeline.now() - one.lastUp() < kubePrismLagMs;
         return system.faults.lacksKubePrism ? undefined : faults.loadBalancer !== undefined || context.machines().some(listens);
       }),
@@ -127,7 +130,7 @@ export function createFakeTalos(context: TalosContext): Talos {
         const extensions = [machine.sickness.of("failed-extension")?.service, ...system.extensions.map((one) => `ext-${one.name}`)];
         if (id !== "kubelet" && !extensions.includes(id)) {
           const why = ownServices.includes(id) ? "doesn't support restart operation via API" : "not defined";
-          // Talos answers both with the status Unknown, which does not say that nothing was done.
+          // Talos answers both errors with the gRPC status Unknown, from which a client cannot tell that nothing was done.
           throw fail(`service ${id} restart`, "LO_TALOS_REFUSED", "unknown", `service "${id}" ${why}`);
         }
         system.restarted.push(id);

@@ -1,8 +1,6 @@
 import type { Clock } from "#events";
 
-/**
- * The events that happen in the fake world by themselves, in the order of time. They take place only when somebody next looks at the world.
- */
+/** The events that happen in the fake world by themselves, in chronological order. A due event runs only when the world is next read. */
 export interface Timeline {
   /** Milliseconds on the world's monotonic clock. During an event, the time at which the event was due. */
   now(): number;
@@ -10,12 +8,12 @@ export interface Timeline {
   date(): number;
   /** Schedules an event this many milliseconds from now. */
   after(ms: number, happen: () => void): void;
-  /** Runs all events that are due, and returns the time. Everything that looks at the world calls this first. */
+  /** Runs all events that are due, and returns the time. Everything that reads the world's state calls this first. */
   catchUp(): number;
 }
 
 export function createTimeline(clock: Clock): Timeline {
-  /** The next event comes first. */
+  /** The scheduled events, earliest first. */
   const due: { readonly at: number; readonly happen: () => void }[] = [];
   let moment: number | undefined;
   const now = () => moment ?? clock.mono();

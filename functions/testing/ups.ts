@@ -1,11 +1,11 @@
 import type { Ups, UpsReading } from "#adapters/ups/port.ts";
 import { LightsoutError } from "#events";
 
-/** A UPS that reports what a test sets. It begins on mains, fully charged. */
+/** A UPS that reports what a test sets. It starts on utility power, fully charged. */
 export interface FakeUps extends Ups {
   /** Sets the status words, such as `OB LB`, and the given numbers. The other numbers stay. */
   set(status: string, numbers?: Omit<UpsReading, "status">): void;
-  /** While true, it cannot be read. */
+  /** While true, the UPS cannot be read. */
   silent: boolean;
 }
 

@@ -7,14 +7,14 @@ import { missingGpusOf } from "./symptoms.ts";
 export interface FakeWorkload {
   readonly replicas: number;
   readonly gpus?: number;
-  /** Cores. Default 1. */
+  /** The cores that each pod requests. Default 1. */
   readonly cpu?: number;
   readonly nodeSelector?: Readonly<Record<string, string>>;
   /** Its pods seem to fit, but the scheduler refuses them. */
   readonly neverSchedules?: boolean;
   /** The machines on which its pods seem to fit, but the scheduler refuses them. */
   readonly refusedOn?: readonly string[];
-  /** Its pods may not be evicted to let a machine sleep. A text says why. */
+  /** The pods may not be evicted to let a machine sleep. A string gives the reason. */
   readonly unmovable?: boolean | string;
 }
 
@@ -22,7 +22,7 @@ export interface FakeWorkload {
 export interface FakeWorkloads {
   /** Creates or changes a Deployment. 0 replicas remove it. A change of anything but `replicas` replaces its pods. */
   set(name: string, workload: FakeWorkload): void;
-  /** The names of the pods that wait. */
+  /** The names of the Pending pods. */
   pending(name?: string): string[];
   /** The machine of each pod that is bound. */
   running(name: string): string[];
@@ -47,7 +47,7 @@ export function createFakeScheduler(machines: readonly FakeMachine[]) {
   const deployments = new Map<string, { readonly spec: string; readonly pods: FakePod[] }>();
   const specs = new Map<FakePod, FakeWorkload>();
 
-  /** What a machine has left beside some pods. Pods that a test has put there itself request nothing. */
+  /** The resources that a machine has left if it runs these pods. Pods that a test has placed directly request no cores or GPUs. */
   const leftOn = (machine: FakeMachine, pods: readonly FakePod[]) => {
     const known = pods.flatMap((pod) => specs.get(pod) ?? []);
     return {

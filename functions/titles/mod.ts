@@ -24,10 +24,10 @@ export const titleTables: readonly TitleTable[] = [
 
 const lookUp = createTitleLookup(titleTables);
 
-/** Each plan is indexed once, because it may have thousands of machines. */
+/** The position of each machine in a drill plan. Each plan is indexed only once, because it may have thousands of machines. */
 const positions = new WeakMap<readonly unknown[], ReadonlyMap<string, number>>();
 
-/** For a step that waits for one of several drills: which one, such as `1 of 4`. */
+/** For a step that waits for one of several drills, returns the position of that drill, such as `1 of 4`. */
 function drillPosition(step: string, journal: readonly Entry[]): string | undefined {
   const machine = /^drill (\S+): its end/.exec(step)?.[1];
   if (machine === undefined) return undefined;

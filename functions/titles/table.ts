@@ -7,15 +7,15 @@ type Titles = Readonly<Record<string, string>>;
 export interface TitleTable {
   /** Steps that an operator would put in a runbook, and every step that changes a machine or its Node. */
   readonly shown: Titles;
-  /** Shown together with their result. Not for a result that the approval request after it puts into words. */
+  /** Steps that are shown together with their result. Do not list a step here if the approval request after it describes the result. */
   readonly withResult?: Titles;
-  /** Hidden, unless they fail, wait, take long, ask for approval or complete a pending cleanup. */
+  /** Steps that are hidden unless they fail, wait, take long, ask for approval or complete a pending cleanup. */
   readonly bookkeeping: Titles;
-  /** Another `{step}` with a prefix or suffix, shown or hidden like that step. */
+  /** Names that consist of another `{step}` and a prefix or suffix. They are shown or hidden like that step. */
   readonly variants?: Titles;
 }
 
-/** `{step}` matches only a name that has a title itself, and is quoted as that title. */
+/** The pattern of each placeholder. `{step}` matches only a step name that has its own title, and is replaced by that title. */
 const placeholders: Readonly<Record<string, string>> = {
   "{name}": "(\\S+)",
   "{number}": "(\\d+)",

@@ -33,7 +33,7 @@ import {
 import { abandonedJoin, misconfigured, sickEtcd, unfinishedBoot, wrongClock } from "./diagnosis-of-talos.ts";
 import type { Rule } from "./diagnosis-rule.ts";
 
-/** From cause to symptom. The first rule that finds something gives the diagnosis. */
+/** The rules in order of precedence, from root causes to mere symptoms. The first rule that matches gives the diagnosis. */
 export const causes: readonly Rule[] = [
   renamed,
   moved,
@@ -41,7 +41,7 @@ export const causes: readonly Rule[] = [
   off,
   maintenance,
   wrongClock,
-  // Talos restarts such a machine again and again.
+  // These two precede `restarting`, because Talos reboots such a machine again and again.
   misconfigured,
   abandonedJoin,
   restarting,
@@ -66,9 +66,9 @@ export const causes: readonly Rule[] = [
   otherProblem,
   extension,
   notReady,
-  // A device plugin may wait for the taint to go.
+  // This precedes `gpusMissing`, because a device plugin may be waiting for the taint to be removed.
   tainted,
   gpusMissing,
-  // The extension of a GPU driver waits for missing cards.
+  // This follows `gpusMissing`, because the extension of a GPU driver holds up the boot while it waits for missing cards.
   unfinishedBoot,
 ];

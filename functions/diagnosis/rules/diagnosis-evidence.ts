@@ -6,18 +6,18 @@ import { cut, harmless, type PartFault } from "#events";
 import { bootErrorText, serviceText } from "../../rules/talos-health.ts";
 import { lackOfGpus, problemsOf, type Symptoms } from "./diagnosis-facts.ts";
 
-// What was observed, in words. No text holds a duration, so that it changes only with the facts.
+// Turns observations into the evidence of a diagnosis. No text contains a duration, so that a text changes only when the facts do.
 
 const maxLength = 300;
 
-/** One piece of evidence, with a text that is safe to print. Without a valid time, it has that of the outage. */
+/** One piece of evidence, with a text that is safe to print. If `when` is not a valid time, the start of the outage is used. */
 export function noted(source: Clue["source"], text: string, { now, record }: Symptoms, when?: number | string): Clue {
   const given = typeof when === "string" ? Date.parse(when) : when;
   const at = given !== undefined && Number.isFinite(given) ? given : (record?.trouble?.downSince ?? now);
   return { source, at: new Date(at).toISOString(), text: cut(harmless(text), maxLength) };
 }
 
-/** Why the kubelet calls its Node not Ready; empty otherwise. */
+/** The kubelet's explanation of why its Node is not Ready; empty unless the Ready condition is False. */
 export const kubeletSays = ({ node }: Symptoms): string => (node?.ready === "false" ? (node.readyMessage ?? node.readyReason ?? "") : "");
 
 /** The Ready condition, unless it is True. */
@@ -26,9 +26,9 @@ export function ofReadiness(symptoms: Symptoms): Clue[] {
   if (cluster !== "answers" || seen.node === "ready") return [];
   if (!node) return [noted("node", `the cluster has no Node ${machine.node}`, symptoms)];
   if (node.ready !== "false") return [noted("node", "its kubelet does not report", symptoms, node.readySince)];
-  const [said, first] = [kubeletSays(symptoms), record?.trouble?.said?.text];
-  const isSame = first?.replace(/[\d.hms]+/g, "") === said.replace(/[\d.hms]+/g, "");
-  return [noted("node", `NotReady: ${(isSame ? first : said) || "its kubelet gives no reason"}`, symptoms, node.readySince)];
+  const [said, saidFirst] = [kubeletSays(symptoms), record?.trouble?.said?.text];
+  const isSame = saidFirst?.replace(/[\d.hms]+/g, "") === said.replace(/[\d.hms]+/g, "");
+  return [noted("node", `NotReady: ${(isSame ? saidFirst : said) || "its kubelet gives no reason"}`, symptoms, node.readySince)];
 }
 
 export const ofCondition = ({ message, reason, since, type }: NodeCondition, symptoms: Symptoms): Clue =>
@@ -36,7 +36,7 @@ export const ofCondition = ({ message, reason, since, type }: NodeCondition, sym
 
 export const ofService = (service: TalosService, symptoms: Symptoms): Clue => ofTalos(serviceText(service), symptoms);
 
-/** What has stopped an unfinished boot, or else the services that it waits for. */
+/** The errors that have stopped an unfinished boot, or else the services that the boot is waiting for. */
 export function ofBoot(symptoms: Symptoms): Clue[] {
   const { bootErrors, pending = [] } = symptoms.record?.os ?? {};
   return (bootErrors?.map(bootErrorText) ?? pending.map(serviceText)).map((text) => ofTalos(text, symptoms));
@@ -79,7 +79,7 @@ function ofPorts(symptoms: Symptoms): Clue[] {
   return [noted("network", text, symptoms, at)];
 }
 
-/** All that is known to be wrong, whatever the cause. */
+/** All evidence of something wrong with the machine, whatever the cause. */
 export function allEvidence(symptoms: Symptoms): Clue[] {
   const { os, trouble } = symptoms.record ?? {};
   const isListed = (part: string) => os?.services?.some(({ name }) => part.startsWith(`${name} `));

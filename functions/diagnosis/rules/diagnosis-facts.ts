@@ -9,7 +9,7 @@ import { firstBaseline, learnedGpus, type StoredGpuCount } from "../../baseline/
 import type { RepairRecord } from "../../repair/rules/repair.ts";
 import { isStarted, isTalosSick, type Misconfiguration, type TalosHealth } from "../../rules/talos-health.ts";
 
-// What a diagnosis rests on. Times are milliseconds since the epoch.
+// The facts that a diagnosis is based on. Times are milliseconds since the epoch.
 
 /** A change of a machine's configuration. Without a run, `at` is when Lightsout detected it. */
 export interface ConfigChange {
@@ -17,80 +17,89 @@ export interface ConfigChange {
   readonly run?: string;
 }
 
-/** What the operating system of a machine has answered. */
+/** The result of querying a machine's operating system. */
 export interface OsReading extends Partial<TalosHealth> {
-  /** When it first answered like this. */
+  /** When the operating system first gave this result. */
   readonly at: number;
   /** Absent without a talosconfig or an address. */
   readonly talos?: TalosPresence["is"];
   readonly wrongDate?: NonNullable<TalosPresence["wrongDate"]>;
-  /** Kept until a complete reading no longer shows it. `isDeclared`: Lightsout renders the machine's configuration. */
+  /**
+   * The configuration error, kept until a complete reading no longer shows it. `isDeclared` means that Lightsout renders the machine's
+   * configuration.
+   */
   readonly misconfiguration?: Misconfiguration & { readonly isDeclared: boolean };
-  /** Only if Talos is sick or misconfigured. */
+  /** The last configuration change. Set only if Talos is unhealthy or misconfigured. */
   readonly lastChange?: ConfigChange;
   /** Why Talos could not be read, although it answers. */
   readonly unread?: { readonly why: string; readonly isExpired: boolean };
   /** Which ports answer. Absent if no address is known. */
   readonly answering?: readonly ("kubelet" | "talos")[];
-  /** It refuses connections, as a kernel does that still runs. Only noted where no Talos is expected to answer. */
+  /** The machine refuses connections, which shows that its kernel still runs. Recorded only if Talos is not expected to respond. */
   readonly refuses?: true;
-  /** Its Node reports these addresses, while its Talos is not found at the one in the inventory. */
+  /** The addresses that the Node reports. Set if the machine's Talos is not found at the address in the inventory. */
   readonly movedTo?: readonly string[];
 }
 
-/** What the BMC of a machine has answered. */
+/** The result of querying a machine's BMC. */
 export interface BmcReading {
   readonly at: number;
   readonly faults: readonly PartFault[];
-  /** The last telling lines of its log, the newest last. */
+  /** The last relevant entries of the BMC's event log, the newest last. */
   readonly log: readonly LogEntry[];
 }
 
-/** From the first moment at which a machine does not serve, until it has served for a while. */
+/** A period of trouble. It starts when a machine stops serving, and ends when the machine has served again for a while. */
 export interface Trouble {
   readonly since: number;
-  /** It began while a run worked on the machine, and has been neither a loss nor a matter for a repair. So it ends with the outage. */
+  /**
+   * The trouble began while a run was working on the machine, and the machine has not been declared unresponsive since. Unless a repair has
+   * worked on it, such a trouble ends as soon as the machine serves again.
+   */
   readonly isPlanned?: true;
-  /** Set while it does not serve. */
+  /** When the current outage began. Set only while the machine is not serving. */
   readonly downSince?: number;
-  /** Since when it has had each of its `signsOf`. A new one has a cause of its own, which may pass. */
+  /** Since when the machine has had each sign that `signsOf` returns. A new sign has its own cause, which may be temporary. */
   readonly signs?: Readonly<Record<string, number>>;
-  /** Its Node has not been Ready at some time since `downSince`. */
+  /** The Node was not Ready at some time since `downSince`. */
   readonly wasUnready?: true;
-  /** Set while it serves again. */
+  /** Since when the machine has been serving again. Not set during an outage. */
   readonly servingSince?: number;
   /** When a new boot was last seen. */
   readonly bootedAt?: number;
-  /** What its kubelet last gave as the reason for not being Ready. */
+  /** The first reason that the kubelet gave for not being Ready, in the latest outage in which it gave a reason. */
   readonly said?: { readonly at: number; readonly text: string };
-  /** A Ready Node of no machine that has this machine's uuid. */
+  /** The name of a Ready Node that has this machine's uuid but belongs to no machine in the inventory. */
   readonly twin?: string;
   readonly bmc?: BmcReading;
-  /** The kernel's last lines about network links. Read only if the machine keeps falling silent. */
+  /** The kernel's last lines about network links. Read only if the machine keeps becoming unresponsive. */
   readonly linkLog?: { readonly at: number; readonly lines: readonly string[] };
 }
 
-/** What is remembered of a machine. One that has no recent trouble has no record. */
+/** The stored health history of a machine. A machine without recent trouble has no record. */
 export interface HealthRecord {
   readonly machine: string;
   readonly trouble?: Trouble;
-  /** The `since` of a trouble that a repair had not ended when the machine fell asleep. If it wakes sick, that trouble goes on. */
+  /**
+   * The `since` of a trouble that a repair had not fixed when the machine went to sleep. If the machine wakes up unhealthy, that trouble
+   * continues.
+   */
   readonly sleptWith?: number;
   readonly os?: OsReading;
   /** The last boot ids, and when the newest was first seen. */
   readonly boots?: { readonly ids: readonly string[]; readonly at: number };
-  /** When it stopped serving, and when it restarted, without a run or a hold that explains it. */
+  /** When the machine stopped serving (`outages`) and when it restarted (`restarts`), without a run or a hold that explains it. */
   readonly outages?: readonly number[];
   readonly restarts?: readonly number[];
-  /** Those of `outages` in which the kubelet stopped reporting, and was not found to have failed. */
+  /** The entries of `outages` in which the kubelet stopped reporting and there was no evidence that the kubelet itself had failed. */
   readonly silences?: readonly number[];
-  /** Only earlier releases write it. The first baseline starts from it. */
+  /** The learned GPU count. Only earlier releases write this field. The machine's first baseline starts from it. */
   readonly gpus?: StoredGpuCount;
   /** How many cards the DRA driver offers in this boot. */
   readonly draGpus?: number;
 }
 
-/** All that the rules see of a machine. */
+/** Everything that the diagnosis rules know about a machine. */
 export interface Symptoms {
   readonly now: number;
   readonly machine: Machine;
@@ -99,24 +108,24 @@ export interface Symptoms {
   readonly seen: Pick<MachineStatus, "node" | "power">;
   readonly record: HealthRecord | undefined;
   readonly baseline?: Baseline | undefined;
-  /** Its GPUs are known to be handed out as devices, which a Node does not count. */
+  /** The machine's GPUs are known to be allocated as DRA devices, which do not appear in the Node's resources. */
   readonly hasGpuDevices: boolean;
   readonly isLost: boolean;
-  /** What repairs have tried, and whether they can ask Talos. */
+  /** What repairs have tried so far. `hasTalos` says whether a repair can use the Talos API. */
   readonly repairs?: RepairRecord | undefined;
   readonly hasTalos?: boolean | undefined;
-  /** What would keep an order from being carried out now. */
+  /** What would block an operator's command for this machine now. */
   readonly barred: "quarantined" | "held" | "frozen" | "observed" | undefined;
-  /** The run that works on it or waits to. */
+  /** The run that is working on the machine or is waiting to. */
   readonly run: string | undefined;
-  /** That run is a recovery, and waits for nobody's answer. */
+  /** `run` is a recovery that is not waiting for an operator. */
   readonly isRecovering?: boolean;
 }
 
-/** The id of the cause that a trouble stands for. */
+/** The id that identifies a trouble as a cause, for example in the record of repair attempts. */
 export const causeOf = (machine: string, { since }: Trouble): string => `${machine}@${new Date(since).toISOString()}`;
 
-/** How many GPUs a Ready Node offers and should offer, if it offers fewer. One that takes no GPU pods needs none. */
+/** How many GPUs a Ready Node offers and should offer, if it offers too few. A Node that accepts no GPU pods is never short of GPUs. */
 export function lackOfGpus({
   baseline,
   hasGpuDevices,
@@ -141,12 +150,14 @@ export function startupTaint(node: NodeView | undefined): string | undefined {
   return undefined;
 }
 
-/** True is good for some conditions, such as `EtcdIsVoter` or `KernelReady`, and only announces something for others. */
+/**
+ * The condition types for which True means a fault. For other types, True is healthy (`EtcdIsVoter`, `KernelReady`) or only informational.
+ */
 const badIfTrue = /Pressure$|Unavailable$|Unhealthy$|Problem|Error|Fail|Deadlock|Corrupt|Read[Oo]nly|^Frequent|^XfsShutdown$/;
 /** Faults of node-problem-detector and NVSentinel whose names do not show that. */
 const knownFaults = ["DiskBadBlock", "InfiniBandStateCheck", "EthernetStateCheck", "MultipleRemediations"];
 
-/** NVSentinel gives every fault this reason, whatever a site calls the check. */
+/** Whether a True condition reports a fault. NVSentinel gives every fault the reason `<type>IsNotHealthy`, whatever the check is called. */
 const isFault = ({ reason, type }: NodeCondition): boolean =>
   reason === `${type}IsNotHealthy` || knownFaults.includes(type) || (badIfTrue.test(type) && !/^No[A-Z]/.test(type));
 
@@ -157,7 +168,10 @@ const pressureTaints = [
   ["node.kubernetes.io/pid-pressure", "PIDPressure"],
 ] as const;
 
-/** The conditions of a Node that name a problem. A taint that outlasts its condition keeps pods off all the same. */
+/**
+ * The conditions of a Node that report a problem. A pressure taint that outlasts its condition counts too, because it still keeps pods off
+ * the Node.
+ */
 export function problemsOf(node: NodeView | undefined): readonly NodeCondition[] {
   const found = node?.conditions?.filter(isFault) ?? [];
   for (const [key, type] of node?.taints.length ? pressureTaints : []) {
@@ -169,14 +183,17 @@ export function problemsOf(node: NodeView | undefined): readonly NodeCondition[]
 
 const rebootMs = 15 * 60_000;
 
-/** Talos reboots when a boot times out. So a misconfigured machine that has just gone down still has the same cause. */
+/**
+ * Whether a misconfigured machine is probably rebooting. Talos reboots when a boot times out, so a misconfigured machine that has just gone
+ * down keeps its diagnosis.
+ */
 export const isRetryingBoot = ({ now, record }: Symptoms): boolean =>
   record?.os?.misconfiguration !== undefined && !isStarted(record.os) && now - record.os.at < rebootMs;
 
-/** The sign of a sick Talos under a Ready Node. */
+/** The sign that `signsOf` returns if Talos is unhealthy while the Node is Ready. */
 export const talosSign = "talos";
 
-/** What shows that the machine fails to serve at this moment. Without a cluster, only its power tells. */
+/** The signs that the machine is not serving at this moment. Without a cluster, only the power state can show that. */
 export function signsOf(symptoms: Symptoms): string[] {
   const { cluster, node, record, seen } = symptoms;
   if (cluster === "none") return seen.power === "off" ? ["off"] : [];

@@ -17,7 +17,7 @@ import {
   serviceOf,
 } from "./diagnosis-signs.ts";
 
-// Causes in a machine's hardware, its identity and its Talos. `causes` has their order.
+// The rules for causes in a machine's hardware, identity and Talos. Their order is set by `causes` in diagnosis-causes.ts.
 
 export const renamed: Rule = (symptoms) => {
   const { machine, record } = symptoms;
@@ -47,11 +47,15 @@ export const moved: Rule = (symptoms) => {
   };
 };
 
-/** A failed part explains only what it can cause: machines serve for months with one supply, or without one of their data drives. */
+/**
+ * A failed part is blamed only for symptoms that it can cause: machines serve for months with one power supply, or without one of their
+ * data drives.
+ */
 export const failedPart: Rule = (symptoms) => {
   const { now, record } = symptoms;
   const isUnsteady = repeated(record, "restarts", now) !== undefined;
-  // A cause that shows only during each short outage would take the Node's flapping off the list again and again.
+  // Do not blame a part for the short outages of a flapping Node. Otherwise each outage would replace the flapping diagnosis on the
+  // attention list.
   const flaps = isFlapping(symptoms);
   const isDead = isUnsteady || (!flaps && !reports(symptoms) && !answers(symptoms));
   const isDiskBound = !flaps && !isReady(symptoms) && !says(symptoms, "network") && !awaited(symptoms);
@@ -92,7 +96,7 @@ export const maintenance: Rule = (symptoms) =>
       "Check that its system disk is present and first in the boot order, and remove any installation media. A new or wiped machine needs its configuration",
   };
 
-/** Whether it has been down for so long since its last restart that this has a cause of its own. */
+/** Whether the machine has been down for so long since its last restart that the outage must have another cause. */
 function hasOutlastedRestarts(symptoms: Symptoms): boolean {
   const { now, record } = symptoms;
   const [beforeLast = 0, last = 0] = record?.restarts?.slice(-2) ?? [];
@@ -128,7 +132,7 @@ export const stuckShutdown: Rule = (symptoms) => {
   );
 };
 
-/** Talos starts no kubelet without these. One that runs does not need them. */
+/** The time sync or network that Talos is waiting for. Talos starts no kubelet without them, but a running kubelet does not need them. */
 const awaited = (symptoms: Symptoms) =>
   reports(symptoms) ? undefined : symptoms.record?.os?.status?.unmet.findLast(({ name }) => name === "time" || name === "network");
 
@@ -148,7 +152,9 @@ export const talosWaits: Rule = (symptoms) => {
   };
 };
 
-/** A rule for the failed services that can explain the symptoms. Talos restarts only the kubelet and the services of extensions. */
+/**
+ * Creates a rule for the failed services that can explain the symptoms. The Talos API can restart only the kubelet and extension services.
+ */
 const ifService =
   (explains: (name: string, symptoms: Symptoms) => boolean): Rule =>
   (symptoms) => {
@@ -195,7 +201,7 @@ export const stuckStage: Rule = (symptoms) => {
       ...(bootErrors ? ofBoot(symptoms) : []),
       ...unmet.filter(({ name }) => name !== "nodeReady").map((one) => ofUnmet(one, symptoms)),
     ],
-    // An error that could not be read may be one of the configuration.
+    // If the reading is incomplete, the unread error may be a configuration error, which a reboot does not fix.
     remedy: isBooting && !isPartial ? reboot : hands,
     hands: "Check its console to see what Talos is waiting for",
   };

@@ -5,7 +5,7 @@ import { losesLink } from "./diagnosis-history.ts";
 import { hands, ofTimes, podsOf, type Rule, type RuleMatch, reboot, restart } from "./diagnosis-rule.ts";
 import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
-// Causes that its Node and its kubelet show. `causes` has their order.
+// The rules for causes that a machine's Node and kubelet show. Their order is set by `causes` in diagnosis-causes.ts.
 
 /** A rule for a condition of the Node. */
 const ifCondition =
@@ -50,7 +50,7 @@ export const pressure = ifCondition(["MemoryPressure", "PIDPressure"], (type, sy
   hands: `Find the pod with the highest usage, and give it a limit (${podsOf(symptoms)})`,
 }));
 
-/** No restart fixes a cable, so this has no repair. */
+/** No restart fixes a cable, so this diagnosis has no automatic repair. */
 export const flappingLink: Rule = (symptoms) => {
   if (!isFlapping(symptoms) || !losesLink(symptoms.record, symptoms.now)) return undefined;
   const { at, lines = [] } = symptoms.record?.trouble?.linkLog ?? {};
@@ -71,7 +71,8 @@ export const flapping: Rule = (symptoms) => {
     code: "flapping",
     summary: "the Node is flapping",
     evidence: [...ofTimes("outages", symptoms), ...(said ? [noted("node", `NotReady: ${said.text}`, symptoms, said.at)] : [])],
-    // While it is silent it may be restarting, and only a recovery waits for that.
+    // An unresponsive machine may be restarting. A recovery waits for that and a repair does not, so offer a repair only while the kubelet
+    // reports.
     ...(reports(symptoms) && { remedy: reboot }),
     hands: "Check its load, its disk and its network link at these times",
   };
@@ -163,7 +164,7 @@ export const tainted: Rule = (symptoms) => {
     subject: key,
     summary: `the Node keeps the startup taint ${key}`,
     evidence: [noted("node", "it is Ready, but takes no pods", symptoms)],
-    // A reboot starts the agents on the Node again, but no controller elsewhere.
+    // A reboot restarts the agents on the Node. It does not help with a taint that a controller elsewhere has to remove.
     remedy: /\/(uninitialized|unregistered)$/.test(key) ? hands : reboot,
     hands: `Check the agent or controller that should remove the taint (${podsOf(symptoms)})`,
   };
@@ -173,7 +174,7 @@ export const gpusMissing: Rule = (symptoms) => {
   const { baseline, machine, node } = symptoms;
   const lack = lackOfGpus(symptoms);
   if (!lack) return undefined;
-  // Only the learned count speaks of a loss, and an operator may have lowered that on purpose.
+  // If only the learned count shows that GPUs are missing, an operator may have reduced their number on purpose.
   const mayBeIntended = lack.offered >= Math.max(1, machine.gpus, node?.gpus.capacity ?? 0) && !baseline?.cards?.missing;
   const check = "Check its driver and its device plugin, and then the cards and their power cables";
   return {

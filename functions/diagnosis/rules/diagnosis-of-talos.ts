@@ -6,7 +6,7 @@ import { type ConfigChange, isRetryingBoot, type Symptoms } from "./diagnosis-fa
 import { hands, type Rule, reboot, talosctl } from "./diagnosis-rule.ts";
 import { isReady, reports, serviceOf } from "./diagnosis-signs.ts";
 
-// Causes that only Talos shows. `causes` has their order.
+// The rules for causes that only Talos shows. Their order is set by `causes` in diagnosis-causes.ts.
 
 function ofChange(change: ConfigChange | undefined, symptoms: Symptoms): Clue {
   if (!change) return noted("history", "Lightsout has no record of a configuration change", symptoms);
@@ -30,7 +30,7 @@ export const misconfigured: Rule = (symptoms) => {
   };
 };
 
-/** A kubelet that reports tells more than a certificate. */
+/** Applies only while the kubelet is not reporting, because the kubelet's reports are better evidence than a certificate's dates. */
 export const wrongClock: Rule = (symptoms) =>
   symptoms.record?.os?.wrongDate &&
   !reports(symptoms) && {

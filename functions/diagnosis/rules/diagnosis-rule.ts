@@ -4,14 +4,14 @@ import { noted } from "./diagnosis-evidence.ts";
 import type { Symptoms } from "./diagnosis-facts.ts";
 import { repeated } from "./diagnosis-history.ts";
 
-// What the rules of diagnoses make their findings of.
+// The types and helpers from which the diagnosis rules build their results.
 
 /** What a rule has found. */
 export interface RuleMatch extends Pick<Diagnosis, "code" | "subject" | "summary" | "remedy"> {
-  /** Replaces `summary` until the trouble lasts, if the state is normal for a short time. */
+  /** Replaces `summary` until the diagnosis is `lasting`. For states that are normal for a short time, such as a shutdown. */
   readonly earlySummary?: string;
   readonly evidence: readonly Clue[];
-  /** What a person must do if no restart mends it, or none has. */
+  /** The manual work that is needed if a restart cannot fix the problem, or has not fixed it. */
   readonly hands: string;
 }
 

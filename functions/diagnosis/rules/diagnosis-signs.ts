@@ -2,9 +2,9 @@ import { kubeletSays } from "./diagnosis-evidence.ts";
 import { problemsOf, type Symptoms } from "./diagnosis-facts.ts";
 import { flaps } from "./diagnosis-history.ts";
 
-// What the rules of diagnoses ask about a machine's symptoms.
+// The predicates with which the diagnosis rules test a machine's symptoms.
 
-/** The kubelet gives one reason for every NotReady. Only its message tells them apart (pkg/kubelet/runtime.go, nodeshutdown). */
+/** The kubelet gives the same reason for every NotReady. Only its message tells the causes apart (pkg/kubelet/runtime.go, nodeshutdown). */
 const kubeletPhrases = {
   runtime: /container runtime is down|container runtime status check may not have completed|PLEG is not healthy/i,
   network: /network not ready|NetworkPluginNotReady|NetworkReady=false|cni (plugin|config)/i,
@@ -14,18 +14,18 @@ const kubeletPhrases = {
 
 export const says = (symptoms: Symptoms, what: keyof typeof kubeletPhrases): boolean => kubeletPhrases[what].test(kubeletSays(symptoms));
 export const isReady = ({ seen }: Symptoms): boolean => seen.node === "ready";
-/** Whether its kubelet is heard of, Ready or not. */
+/** Whether the kubelet reports to the cluster, either Ready or NotReady. */
 export const reports = ({ seen }: Symptoms): boolean => seen.node === "ready" || seen.node === "not-ready";
 export const answers = ({ record }: Symptoms): boolean => {
   const { answering, refuses, talos, wrongDate } = record?.os ?? {};
   return talos === "ours" || wrongDate !== undefined || (talos !== "foreign" && Boolean(answering?.length || refuses));
 };
-/** The conditions of a silent machine are out of date. */
+/** Finds a problem condition of one of these types. The conditions of an unresponsive machine are out of date, so they are ignored. */
 export const conditionOf = (symptoms: Symptoms, ...types: string[]) =>
   reports(symptoms) || answers(symptoms) ? problemsOf(symptoms.node).find(({ type }) => types.includes(type)) : undefined;
 export const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.os?.services?.find(({ name }) => names.includes(name));
 
-/** An outage that lasts this long has a cause of its own, whatever came before. */
+/** An outage that lasts this long is diagnosed by itself, not as part of earlier flapping or restarts. */
 export const longOutageMs = 10 * 60_000;
 export const isLongDown = ({ now, record }: Symptoms): boolean =>
   now - Math.max(record?.trouble?.downSince ?? now, record?.outages?.at(-1) ?? 0) >= longOutageMs;

@@ -10,17 +10,20 @@ import { isLongDown } from "./diagnosis-signs.ts";
 import { withFence } from "./fence-advice.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 
-/** A trouble lasts when the machine has not served for this long, counted at the earliest from its last boot and its newest sign. */
+/** A diagnosis becomes `lasting` when the machine has not served for this long. The time starts again with each boot and each new sign. */
 const lastingMs = 5 * 60_000;
 const maxEvidence = 10;
 
 /** With these causes pods hang in Terminating, even if the kubelet reports. */
 const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
 
-/** With these causes the cluster has lost a machine that still answers. Its recovery only waits for it to fall silent. */
+/**
+ * With these causes the machine still responds, but the cluster has lost contact with it. A recovery cannot help: it only waits for the
+ * machine to stop responding.
+ */
 export const isBeyondRecovery = (code: DiagnosisCode): boolean => ["kubelet-down", "not-reporting", "configuration-failed"].includes(code);
 
-/** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
+/** Returns why a machine that should be serving is not; `undefined` if it is serving, or if nothing can be known. Does no I/O. */
 export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const { cluster, machine, node, now, record, seen } = symptoms;
   const trouble = record?.trouble;
@@ -31,7 +34,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const { code, remedy, subject, summary, earlySummary = summary } = finding;
   const repeats = code === "flapping" || code === "restarting" || !down;
   const downSince = trouble.downSince ?? now;
-  // The record may not have the boot yet that the Node already shows.
+  // The Node may already show a boot id that the record does not have yet.
   const isNewBoot = node?.bootID && record.boots && !record.boots.ids.includes(node.bootID);
   const bootedAt = isNewBoot ? now : (trouble.bootedAt ?? 0);
   const signs = Object.values(signsSince(trouble, symptoms));
@@ -49,7 +52,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     diagnosis: { ...state, code },
     attempts: attemptsFor(symptoms.repairs, cause),
   };
-  // Whether an attempt has helped is known only when its run has ended.
+  // Whether a repair attempt has helped is known only when its run has ended.
   const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
   const next = (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms);
   return {
@@ -74,7 +77,7 @@ function firstCause(symptoms: Symptoms, rules: readonly Rule[] = causes): RuleMa
   return undefined;
 }
 
-/** Restarts do not explain why a machine never serves between them. */
+/** Adds the next matching cause as evidence, because restarts do not explain why a machine never serves between them. */
 function withNextCause(finding: RuleMatch, symptoms: Symptoms, rules: readonly Rule[]): RuleMatch {
   const next = isLongDown(symptoms) ? firstCause(symptoms, rules) : undefined;
   if (!next || next.code === "silent") return finding;
@@ -89,11 +92,13 @@ function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
   const { barred, isRecovering, machine, run } = symptoms;
   const command = awaitsInstall(finding.code, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
-  // A requested recovery would not wait for a machine that is booting, and the run that is held back does.
+  // Let the blocked recovery continue instead of suggesting a new request: the blocked run waits for a machine that is booting, and a
+  // requested recovery would not.
   if (isRecovering && finding.code === "silent" && (barred === "frozen" || barred === "held"))
     return { hands: `${unbar[barred](machine.name)}. Its recovery then continues` };
   if (barred) return { hands: `${unbar[barred](machine.name)}, and then run ${commandText(command)}` };
-  // Only a hard power cycle takes a machine from a run that has taken it down.
+  // If a run is working on the machine, point to that run. A stuck shutdown is an exception: only a hard power cycle can take the machine
+  // over from the run that shut it down.
   const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
   const action = isUnderWay ? lightsout("show", run) : command;
   return { command: commandText(action), action };
@@ -112,7 +117,7 @@ export function awaitsInstall(code: DiagnosisCode, { cluster, hasTalos, machine,
   return isNew && (code === "maintenance-mode" || (code === "off" && machine.bmc !== undefined));
 }
 
-/** The order that can bring the machine back. */
+/** The command that can bring the machine back. */
 function orderFor({ code, remedy }: RuleMatch, { isLost, machine: { bmc, mains, name }, record }: Symptoms): Action | undefined {
   const isSwitched = (bmc ?? mains) !== undefined;
   const canBeCut = mains !== undefined || (isSwitched && bmc?.can?.includes("off") !== false);

@@ -6,11 +6,11 @@ import type { Symptoms } from "./diagnosis-facts.ts";
 
 type Finding = Pick<Diagnosis, "code" | "lasting" | "next" | "podsCanEnd" | "remedy"> & { readonly subject?: string | undefined };
 
-/** With these causes the machine may be serving, or has to stay on for its correction. */
+/** With these causes the machine may still be serving, or has to stay on so that the cause can be fixed. */
 const staysOn: readonly DiagnosisCode[] = ["node-renamed", "address-changed", "talosconfig-expired", "configuration-failed"];
 const installerStages: readonly (string | undefined)[] = ["installing", "upgrading", "resetting"];
 
-/** Whether the command would help, and be accepted. */
+/** Whether `power off --fence` would help, and would be accepted. */
 export function offersFence(
   { code, lasting, next, podsCanEnd, remedy, subject }: Finding,
   { barred, machine, node }: Pick<Symptoms, "barred" | "machine" | "node">,
@@ -20,7 +20,7 @@ export function offersFence(
   return canBeCut && !machine.carriesLightsout && !staysOn.includes(code) && !installerStages.includes(subject);
 }
 
-/** The next step of a finding, with the offer if it applies. */
+/** The next step of a finding, with the suggestion to fence the machine if that applies. */
 export function withFence(finding: Finding, symptoms: Symptoms): NextStep {
   if (!offersFence(finding, symptoms)) return finding.next;
   const command = commandText(fenceCommand(symptoms.machine.name));

@@ -1,14 +1,14 @@
 import type { Clue, NextStep } from "#adapters/operator/port.ts";
 import { type Attempt, attemptsText, decideRepair, levelText, type RepairFacts } from "../../repair/rules/repair.ts";
 
-/** What was tried, as evidence. */
+/** The repair attempts, as evidence. */
 export const cluesOfRepair = (attempts: readonly Attempt[]): Clue[] =>
   attempts.map((one) => ({ source: "history", at: new Date(one.at).toISOString(), text: `run ${one.run} tried ${levelText(one)}` }));
 
 /**
  * The next step if a command that restarts the machine would be refused, or would fail as the last one did; `undefined` otherwise.
  *
- * @param hands what a person must do about the cause
+ * @param hands the manual work that fixes the cause
  */
 export function insteadOfRepair(given: Omit<RepairFacts, "order">, hands: string): NextStep | undefined {
   const { attempts, diagnosis, machine } = given;

@@ -11,16 +11,17 @@ export interface PastEviction {
   readonly lease: string;
 }
 
-/** A link that flaps would otherwise move pods for ever. */
+/** The limit on early evictions per machine in 24 hours. Without it, a flapping link would move pods forever. */
 export const maxPerDay = 3;
 
-/** Whether these evictions leave no room for another. */
+/** Whether a machine with these past evictions has reached the daily limit. */
 export const hasReachedLimit = (evictions: readonly PastEviction[], now: number): boolean =>
   evictions.filter(({ at }) => now - at < dayMs).length >= maxPerDay;
 
 /**
- * How long a machine must be silent; `undefined` if it has no `evictAfter`. Machines that fail together have renewed their leases at
- * different times, so a mass failure only shows one renewal period after the first lease is late.
+ * How long a machine must be silent before its pods are evicted; `undefined` if it has no `evictAfter`. The time has a lower bound:
+ * machines that fail together have renewed their leases at different times, so a mass failure becomes visible only one renewal period after
+ * the first lease is late.
  */
 export const evictAfterMs = ({ evictAfter }: Machine, node: NodeView | undefined): number | undefined =>
   evictAfter === undefined ? undefined : Math.max(milliseconds(evictAfter), lateMs(node) + renewalMs(node));

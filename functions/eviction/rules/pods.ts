@@ -10,7 +10,7 @@ const byController: Readonly<Record<OwnedPod["controller"], string | undefined>>
   other: "it belongs to no Deployment or plain ReplicaSet",
 };
 
-/** Why a pod must wait for a fence; `undefined` if its replacement may start while it may still be running. */
+/** Why a pod must stay until its machine is fenced; `undefined` if a replacement may start while the pod is possibly still running. */
 export function whyPodStays({ controller, hasStorage, irreplaceable, notSafeToEvict }: OwnedPod): string | undefined {
   if (irreplaceable === "pet") return "it is a pet";
   if (hasStorage) return "it has a volume claim, a host path or other storage";

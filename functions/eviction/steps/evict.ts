@@ -21,7 +21,10 @@ interface Eviction {
 const nameOf = ({ name, namespace }: PodIdentity): string => `${namespace}/${name}`;
 const withReason = (pod: Refused): string => `${nameOf(pod)} (${pod.why})`;
 
-/** Every write is preceded by this check in the same step, because a run may be resumed much later. */
+/**
+ * Returns why the eviction must stop, if it must. Every step that cordons or evicts calls this first, because a run may be resumed much
+ * later.
+ */
 async function whyStop({ lease, machine }: Silence, { cluster, evictions }: Ports, signal: AbortSignal): Promise<string | undefined> {
   const node = await cluster.node(machine, signal);
   return node && node.leaseRenewed !== lease ? "it has renewed its lease" : await evictions.obstacle(machine, node);
@@ -34,7 +37,7 @@ export const confirmSilence = (silence: Silence, step: Step, ports: Ports): Prom
     async (signal) => (await whyNotSilent(silence.machine, ports, signal)) ?? (await whyStop(silence, ports, signal)) ?? null,
   );
 
-/** Returns the pods that need no fence, and a text about the others. */
+/** Returns the pods that can be evicted without fencing the machine, and a text about the pods that stay. */
 export const findStatelessPods = (
   { machine }: Silence,
   step: Step,
@@ -56,7 +59,7 @@ export const cordonSilent = (silence: Silence, step: Step, ports: Ports): Promis
   step.run("cordon", async (signal) => {
     const why = await whyStop(silence, ports, signal);
     if (why !== undefined) return why;
-    // The record comes first, because it tells a stale Ready from a return.
+    // Record the eviction before the cordon. The recorded lease is what distinguishes a stale Ready condition from a machine that is back.
     await ports.evictions.note(silence.machine, silence.lease);
     await ports.cluster.cordon(silence.machine, earlyEviction, signal);
     return null;
@@ -79,7 +82,8 @@ export async function evictPods(silence: Silence, pods: readonly PodIdentity[], 
   const first = await step.run("evict its stateless pods", (signal) => attempt(pods, signal), { timeout: "2m" });
   let { refused } = first;
   if (!first.isOver) {
-    // Later attempts are recorded only when they end. After a crash they repeat, which an evicted pod accepts.
+    // The retries are recorded in the journal only after the last one. After a crash they are repeated, which is harmless for a pod that is
+    // already evicted.
     let left = refused;
     const retry = async (signal: AbortSignal): Promise<{ refused: Refused[] } | undefined> => {
       const next = await attempt(left, signal);
