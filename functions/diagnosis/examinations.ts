@@ -62,7 +62,8 @@ export function createExaminations(options: ExaminationOptions) {
     const asked = new Map<string, { readonly occasion: string; readonly at: number; readonly hasFailed?: true }>();
     let batch: Promise<void> | undefined;
     const isDue = (facts: MachineFacts) => {
-      const [reason, last] = [reasonOf(facts), asked.get(facts.machine.name)];
+      const reason = reasonOf(facts);
+      const last = asked.get(facts.machine.name);
       if (reason && last?.hasFailed) return clock.mono() - last.at >= osPace.everyMs;
       return reason && (last?.occasion !== reason.occasion || (reason.repeats && clock.mono() - last.at >= pace.everyMs));
     };

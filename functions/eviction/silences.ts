@@ -39,7 +39,8 @@ export function silencesController(runtime: RuntimeContext, ports: Ports, graceM
   /** Adds the leases that have become late, and forgets those that were renewed. */
   const openSilences = (): Silence[] => {
     if (history.evidence.late.size === 0) return [];
-    const [{ leases }, silences] = [leaseTimers(runtime), silenceTimers(runtime)];
+    const { leases } = leaseTimers(runtime);
+    const silences = silenceTimers(runtime);
     for (const [machine, silence] of silences) {
       // After a configuration reload the lease is a new object, so compare renewal times and keep the new object.
       const lease = leases.get(machine);

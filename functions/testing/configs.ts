@@ -207,7 +207,8 @@ const isSetting = (line: string): boolean => !installKeys.includes(keyOf(line));
 
 function replacedSettings(wanted: string, running: string): ReplacedSettings {
   const keysIn = (config: string) => config.split("\n").filter(isSetting).map(keyOf);
-  const [had, gets] = [keysIn(running), keysIn(wanted)];
+  const had = keysIn(running);
+  const gets = keysIn(wanted);
   return {
     dropped: had.filter((key) => !gets.includes(key)),
     changed: had.filter((key) => gets.includes(key) && lineOf(wanted, key) !== lineOf(running, key)),
@@ -217,7 +218,8 @@ function replacedSettings(wanted: string, running: string): ReplacedSettings {
 
 /** The lines that were removed and the lines that were added. */
 export function differences(before: string, after: string): string[] {
-  const [oldLines, newLines] = [before.split("\n"), after.split("\n")];
+  const oldLines = before.split("\n");
+  const newLines = after.split("\n");
   return [
     ...oldLines.filter((line) => !newLines.includes(line)).map((line) => `- ${line}`),
     ...newLines.filter((line) => !oldLines.includes(line)).map((line) => `+ ${line}`),

@@ -63,7 +63,9 @@ export function createFakeConfiguration(
     return mode;
   };
   const tryOut = (config: string, ms: number) => {
-    const [before, boot, timer] = [system.configuration, machine.kernel(), {}];
+    const before = system.configuration;
+    const boot = machine.kernel();
+    const timer = {};
     trial = timer;
     system.staged ??= before;
     configure(config);

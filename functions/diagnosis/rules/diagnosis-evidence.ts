@@ -26,7 +26,8 @@ export function ofReadiness(symptoms: Symptoms): Clue[] {
   if (cluster !== "answers" || seen.node === "ready") return [];
   if (!node) return [noted("node", `the cluster has no Node ${machine.node}`, symptoms)];
   if (node.ready !== "false") return [noted("node", "its kubelet does not report", symptoms, node.readySince)];
-  const [said, saidFirst] = [kubeletSays(symptoms), record?.trouble?.said?.text];
+  const said = kubeletSays(symptoms);
+  const saidFirst = record?.trouble?.said?.text;
   const isSame = saidFirst?.replace(/[\d.hms]+/g, "") === said.replace(/[\d.hms]+/g, "");
   return [noted("node", `NotReady: ${(isSame ? saidFirst : said) || "its kubelet gives no reason"}`, symptoms, node.readySince)];
 }

@@ -137,7 +137,8 @@ export function lackOfGpus({
   const { allocatable, capacity } = node.gpus;
   const byDra = capacity === 0 ? (record?.draGpus ?? 0) : 0;
   const had = byDra === 0 ? learnedGpus(baseline ?? firstBaseline(machine.name, record?.gpus), machine, node) : 0;
-  const [offered, expected] = [allocatable + byDra, Math.max(machine.gpus, capacity, had)];
+  const offered = allocatable + byDra;
+  const expected = Math.max(machine.gpus, capacity, had);
   return offered < expected ? { offered, expected } : undefined;
 }
 

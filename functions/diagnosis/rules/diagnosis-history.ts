@@ -20,7 +20,8 @@ const underWayMs = 15 * minuteMs;
  */
 export function repeated(record: HealthRecord | undefined, what: keyof typeof often, now: number): readonly number[] | undefined {
   const times = record?.[what] ?? [];
-  const [first = 0, last = 0] = [times[0], times.at(-1)];
+  const first = times[0] ?? 0;
+  const last = times.at(-1) ?? 0;
   if (times.length < often[what]) return undefined;
   return now - last < Math.max(settledMs, (2 * (last - first)) / (times.length - 1)) ? times : undefined;
 }

@@ -28,7 +28,8 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const { cluster, machine, node, now, record, seen } = symptoms;
   const trouble = record?.trouble;
   if (!trouble || cluster === "silent") return undefined;
-  const [down, chronic] = [isDown(symptoms), isChronic(record, now)];
+  const down = isDown(symptoms);
+  const chronic = isChronic(record, now);
   const finding = down || chronic ? firstCause(symptoms) : undefined;
   if (!finding) return undefined;
   const { code, remedy, subject, summary, earlySummary = summary } = finding;
