@@ -11,12 +11,13 @@ interface Compared {
 }
 
 const comparedRecord = singleRecord<Compared>("seen", "drift.compared");
-/** An event whose run has not begun after this long will get none. */
+/** If an event's run has not started after this long, assume that it never will. */
 export const beginsWithinMs = 600_000;
 
 /**
- * Has those machines compared whose declared or running configuration has changed since their last comparison: all of them if rollouts are
- * proposed, and otherwise those with a reported difference, so that it ends with its cause. Returns whether the reports are up to date.
+ * Requests a drift check for the machines whose declared or running configuration has changed since their last check. If rollouts are
+ * proposed, this covers all machines. Otherwise it covers only machines with a reported difference, so that the report is cleared once its
+ * cause is gone. Returns whether the reports are up to date.
  */
 export async function compareChanged({ machines }: Survey, proposes: boolean, { accept, runs, runtime }: Worker): Promise<boolean> {
   const { clock, store } = runtime;
@@ -37,14 +38,14 @@ export async function compareChanged({ machines }: Survey, proposes: boolean, { 
   return false;
 }
 
-/** Has a machine compared when the time is over for a trial that no run has seen to its end. */
+/** Requests a drift check for each machine whose configuration trial has timed out without any run seeing its end. */
 export async function compareAfterTrials({ machines }: Survey, { accept, runtime }: Worker): Promise<void> {
   const { clock, picture, store } = runtime;
   const seen = await bucketCopy(picture, "seen");
-  for (const one of machines) {
-    const machine = one.machine.name;
+  for (const surveyed of machines) {
+    const machine = surveyed.machine.name;
     const trial = trialRecord.in(seen, machine);
-    if (!trial || trial.isCompared || isOnTrial(trial, clock.now()) || one.seen.node?.ready !== "true") continue;
+    if (!trial || trial.isCompared || isOnTrial(trial, clock.now()) || surveyed.seen.node?.ready !== "true") continue;
     await requestCheck({ machine }, stableId("trial", machine, trial.startedAt), { accept, runtime });
     const compared = (now: Trial | undefined): Trial | undefined =>
       now?.startedAt === trial.startedAt ? { ...now, isCompared: true } : undefined;
@@ -55,10 +56,13 @@ export async function compareAfterTrials({ machines }: Survey, { accept, runtime
 const requestCheck = (data: object, id: string, { accept, runtime }: Pick<Worker, "accept" | "runtime">): ReturnType<Worker["accept"]> =>
   accept({ type: driftCheckRequested.type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${runtime.site}/drift`, id });
 
-/** All that a comparison depends on. Nothing tells of a changed boot device, so a wrong one is read again every hour. */
-function stateOf(one: Surveyed, now: number): string {
-  const { configuration, declared, machine, seen } = one;
-  const hour = differs(one, "boot-order") && Math.floor(now / hourMs);
+/**
+ * A digest of everything that a drift check depends on. No event announces a changed boot device, so a wrong boot device is checked again
+ * every hour.
+ */
+function stateOf(surveyed: Surveyed, now: number): string {
+  const { configuration, declared, machine, seen } = surveyed;
+  const hour = differs(surveyed, "boot-order") && Math.floor(now / hourMs);
   const versions = [declared.installer, declared.extensions, declared.kubernetes, seen.talos, seen.kubernetes, seen.build?.schematic];
   return tokenOf(machine.name, configuration, versions, hour);
 }

@@ -9,13 +9,13 @@ import { createSurvey, isChanging, type Surveying } from "./survey.ts";
 interface Options {
   readonly everyMs?: number | undefined;
   readonly hasCluster?: boolean;
-  /** Default: a watch of its own. */
+  /** The source of Node changes. By default, the controller starts its own watch. */
   readonly observed?: Pick<Cluster, "watch">;
 }
 
 /**
- * Keeps the reports of drift up to date and, with `upgrade.propose`, proposes rollouts. It compares states, so it also finds what was
- * declared while Lightsout was down. Its problems are the drift that is left to people.
+ * Keeps the drift reports up to date and, with `upgrade.propose`, proposes rollouts. The controller compares states, so it also finds
+ * changes that were declared while Lightsout was down. It reports a problem for drift that the operator has to fix.
  */
 export function driftController(
   worker: Worker,
@@ -32,7 +32,7 @@ export function driftController(
     const isCompared = !isChanging(found) && (await compareChanged(found, proposes, worker));
     // A comparison may have ended since the survey began.
     await propose((proposes && isCompared && (await survey())) || found, { proposes, isCompared }, worker);
-    // Nothing announces an edit of a declared configuration file, which matters for proposals and for a reported difference.
+    // No event announces an edit to a declared configuration file, so keep polling while proposals are enabled or a difference is reported.
     const watchesFiles = proposes || found.machines.some(({ seen }) => seen.reported.length > 0);
     return watchesFiles ? undefined : resyncMs;
   };

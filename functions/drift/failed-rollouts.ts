@@ -13,7 +13,7 @@ import {
   rolloutRequested,
 } from "#events";
 
-/** What people call the runs that change many machines, by their event. */
+/** The display names of the runs that change many machines, by event type. */
 const names: ReadonlyMap<string, string> = new Map([
   [rolloutRequested.type, "Talos rollout"],
   [configRolloutRequested.type, "configuration rollout"],
@@ -21,10 +21,13 @@ const names: ReadonlyMap<string, string> = new Map([
   [kubernetesUpgradeRequested.type, "Kubernetes upgrade"],
 ]);
 
-/** A failed rollout that nobody retries for this long was given up. */
+/** How long a failed rollout is listed. If nobody retries it within this time, it counts as abandoned. */
 const listedMs = 24 * 3_600_000;
 
-/** Returns a function that lists the rollouts that failed and were not retried. One to a version that is not declared may leave no drift. */
+/**
+ * Returns a function that lists the rollouts that failed and were not retried. Drift alone would miss some of them: a rollout to a version
+ * that is not declared may fail without leaving any drift.
+ */
 export function findFailedRollouts(runtime: Pick<RuntimeContext, "clock" | "store">): (open: readonly RunSummary[]) => Promise<Problem[]> {
   const readEnded = followEndings(runtime, listedMs, ({ event }) => names.has(builtinTypeOf(event)));
   return async (open) => {

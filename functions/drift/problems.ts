@@ -26,12 +26,12 @@ import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
 
-/** The name under which these entries are kept. */
+/** The source name under which drift problems are stored. */
 export const driftSource = "drift";
 
 type Aspect = Difference["of"];
 
-/** A difference of one machine, and the proposal that has not ended it. */
+/** One difference of one machine, and the proposal that covered it without fixing it, if any. */
 interface Case {
   readonly of: Surveyed;
   readonly difference: Difference;
@@ -42,11 +42,17 @@ const kindOf: Partial<Record<Aspect, Kind>> = { talos: "talos", image: "talos", 
 
 const versions: readonly Aspect[] = ["talos", "talos-ahead", "kubernetes", "kubernetes-ahead"];
 
-/** The picture shows the versions at once. All else may lag behind the run that has mended it. */
+/**
+ * How long a difference must last before it is reported. Versions are exempt, because the fleet picture shows them at once. Other values
+ * may lag behind the run that fixed them.
+ */
 const lagMs = 60_000;
 const maxNamed = 20;
 
-/** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. Also lists failed rollouts. */
+/**
+ * Lists the drift that no run or proposal is handling, with one problem for all machines that have the same difference. Also lists failed
+ * rollouts.
+ */
 export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): ProblemSource {
   const readRefusals = followRefusals(runtime, refusalMs);
   const readFailed = findFailedRollouts(runtime);
@@ -61,13 +67,13 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
     const seen = await bucketCopy(runtime.picture, "seen");
-    // `config apply` also corrects a machine that does not serve, if its Talos answers.
+    // `config apply` can also correct an unhealthy machine, as long as its Talos answers.
     const uncorrectable = new Set(unfit.values().filter((machine) => healthRecord.in(seen, machine)?.os?.talos !== "ours"));
     const unfitFor = ([first]: readonly Case[]): ReadonlySet<string> => (first?.difference.of === "configuration" ? uncorrectable : unfit);
     const drift = [...byCause].map(([subject, cases]) =>
       afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfitFor(cases)), lastRefusal(cases, refusals)),
     );
-    // The drift that a proposed rollout has left names that run already.
+    // Do not list a failed proposed rollout twice: the problem for the remaining drift already names its run.
     const named = new Set([...byCause.values()].flat().map(({ proposal }) => proposal?.run));
     return [...drift, ...failed.filter(({ subject }) => !named.has(subject))];
   };
@@ -79,7 +85,7 @@ const mendedBy: Readonly<Record<Kind, readonly string[]>> = {
   configuration: ["config-apply", "config-rollout"],
 };
 
-/** What has refused a change, such as unhealthy storage, may be over after this time. */
+/** How long a refused change is mentioned. After this time, the cause of the refusal, such as unhealthy storage, may be gone. */
 const refusalMs = 3_600_000;
 
 function lastRefusal(cases: readonly Case[], refusals: readonly RunSummary[]): RunSummary | undefined {
@@ -89,7 +95,7 @@ function lastRefusal(cases: readonly Case[], refusals: readonly RunSummary[]): R
   return refusals.findLast((run) => keys.has(run.key) && mendedBy[kind].includes(run.function));
 }
 
-/** The machines whose change would be refused: they neither serve nor sleep, or another entry is about them. */
+/** The machines for which a change would be refused: they are neither Ready nor asleep, or they have another open problem. */
 async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promise<ReadonlySet<string>> {
   const [entries, ledger] = await Promise.all([picture.records<StoredEntry>("attention"), picture.records<LedgerEntry>("ledger")]);
   const troubled = [...entries.values()].flatMap(({ value }) =>
@@ -201,7 +207,10 @@ function whyNotRolledOut(outcome: RunOutcome): string {
   return [`The proposed rollout ${ended}, and will not be proposed again`, endingText(outcome)].filter(Boolean).join(": ");
 }
 
-/** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead, unfit or has rolled back. */
+/**
+ * Chooses the upgrade commands to suggest. A rollout skips machines that need `--confirm`, and does not start if it includes a machine that
+ * is ahead of the declared version, is unhealthy or has rolled back.
+ */
 function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: ReadonlySet<string>): Advice {
   const all = cases.map(({ of }) => of);
   const confirmed = ({ machine: { name } }: Surveyed) => lightsout("upgrade", name, "--confirm", name);
@@ -230,7 +239,7 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
   const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
   const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead") || unfit.has(one.machine.name));
   const names = others.slice(0, maxNamed).map(({ name }) => name);
-  // Without --rollout, named machines would go without a canary and a question.
+  // Without --rollout, the named machines would be upgraded without a canary or an approval request.
   const some = [...names, ...(names.length > 1 ? ["--rollout"] : [])];
   const group = pool === undefined || morePools.length > 0 ? ["--all"] : ["--pool", pool];
   const upgrade = byName ? lightsout("upgrade", ...some) : lightsout("upgrade", undefined, ...group);

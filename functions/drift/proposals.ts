@@ -9,10 +9,11 @@ import { tokensIn } from "./tokens.ts";
 const maxRemembered = 20;
 
 /**
- * Does the next thing for the proposals: follows the open one, or makes a new one. Each step may be repeated after a crash, or be done by
- * two workers at once.
+ * Advances the proposals by one step: follows the open proposal, or makes a new one. Each step is safe to repeat after a crash, or to run
+ * on two Lightsout instances at once.
  *
- * @param given.proposes without it, an open question is only withdrawn; @param given.isCompared the reports of drift are up to date
+ * @param given.proposes whether proposals are enabled. If not, no proposal is made, and an open approval request is withdrawn
+ * @param given.isCompared whether the drift reports are up to date
  */
 export async function propose(survey: Survey, given: { proposes: boolean; isCompared: boolean }, worker: Worker): Promise<void> {
   const proposals = await readProposals(worker.runtime);
@@ -48,18 +49,18 @@ const change = ({ runtime }: Worker, { number }: Proposal, to: (now: Proposal) =
   proposalRecord.change(runtime.store, String(number), (now) => now && to(now));
 
 async function follow(open: Proposal, now: { survey: Survey; standing: Standing; its: readonly Target[] }, worker: Worker): Promise<void> {
-  const { its, standing, survey } = now;
-  const isDeclared = joined(its).length === open.covers.length;
+  const { its: openTargets, standing, survey } = now;
+  const isDeclared = joined(openTargets).length === open.covers.length;
   const run = await worker.runs.get(open.run, "cluster");
   if (!run) {
-    if (isDeclared) await send(open, its, survey, worker);
+    if (isDeclared) await send(open, openTargets, survey, worker);
     else if (worker.runtime.clock.now() - open.at > beginsWithinMs)
       await change(worker, open, (stored) => ({ ...stored, covers: "", outcome: { status: "cancelled" } }));
     return;
   }
   const outcome = outcomeOfRun(run);
   if (outcome) {
-    // Nobody has decided about the targets of a withdrawn question.
+    // Nobody has decided on the targets of a withdrawn approval request, so they may be proposed again.
     const isUnanswered = ({ withdrawn }: Proposal) => withdrawn && outcome.status === "denied";
     await change(worker, open, (stored) => ({ ...stored, outcome, ...(isUnanswered(stored) && { covers: "" }) }));
     return;
@@ -67,10 +68,13 @@ async function follow(open: Proposal, now: { survey: Survey; standing: Standing;
   if (run.status !== "asking") return;
   const hasNewer = standing.waiting.some(({ kind }) => kinds.indexOf(kind) <= kinds.indexOf(open.kind));
   if (!isDeclared || hasNewer) await withdraw(open, run, "the declared target has changed", worker);
-  else if (!its.some(({ isDue }) => isDue)) await withdraw(open, run, "no machine needs it any more", worker);
+  else if (!openTargets.some(({ isDue }) => isDue)) await withdraw(open, run, "no machine needs it any more", worker);
 }
 
-/** Refuses the question instead of cancelling the run: the first answer counts, so a rollout that was just approved goes on. */
+/**
+ * Withdraws a proposal by declining its approval request, instead of cancelling the run. The first answer counts, so a rollout that was
+ * just approved continues.
+ */
 async function withdraw(open: Proposal, { run, subject }: RunSummary, note: string, worker: Worker): Promise<void> {
   const asked = (await readJournal(worker.runtime.store, subject)).entries.findLast((entry) => entry.is === "asked");
   if (asked?.is !== "asked") return;
@@ -79,13 +83,16 @@ async function withdraw(open: Proposal, { run, subject }: RunSummary, note: stri
   await order(worker, approvalDecided.type, { run, step, nonce, digest, approve: false, note }, stableId("withdraw", run, nonce));
 }
 
-/** A target that was rolled out and then replaced may be declared and proposed again. One that was refused, or has failed, may not. */
+/**
+ * Removes old targets from the stored proposals. A target that was rolled out and then replaced may be declared and proposed again. A
+ * target that was declined or has failed is remembered, so that it is not proposed again.
+ */
 async function forgetOld(proposals: readonly Proposal[], targets: Targets, worker: Worker): Promise<void> {
   const declared = new Set(kinds.flatMap((kind) => targets[kind].map(({ token }) => token)));
   for (const [age, proposal] of proposals.toReversed().entries()) {
     const current = tokensIn(proposal.covers).filter((token) => declared.has(token));
     const covers = proposal.outcome?.status === "ok" || age >= maxRemembered ? current.join("") : proposal.covers;
-    // The newest stays for its number.
+    // Keep the newest proposal even if it is empty, because the next proposal's number is derived from it.
     if (covers === "" && age > 0) await change(worker, proposal, () => null);
     else if (covers !== proposal.covers) await change(worker, proposal, (stored) => ({ ...stored, covers }));
   }

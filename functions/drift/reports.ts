@@ -1,7 +1,7 @@
 import { driftFound, driftGone, type EventDefinition, isEventOf, type RuntimeContext, shareReadings, upgradeRolledBack } from "#events";
 import type { Drift } from "../fleet/history.ts";
 
-/** What events have said about machines. */
+/** The drift and the rollbacks that events have reported, by machine. */
 export interface Reports {
   /** The drift of each machine that had any at its last comparison. */
   readonly drift: ReadonlyMap<string, readonly Drift[]>;

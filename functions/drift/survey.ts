@@ -9,15 +9,18 @@ import { type Difference, differencesOf, type LastSeen } from "./rules/differenc
 
 export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
 
-/** A machine with a declaration, beside what was last seen of it. */
+/** A machine's declaration, together with its last observed state. */
 export interface Surveyed {
   readonly machine: Machine;
   readonly declared: Declared;
   readonly seen: LastSeen;
   readonly differences: readonly Difference[];
-  /** Digests of its declared configuration, and of the running one. The first is read only where something depends on it. */
+  /**
+   * Digests of the declared and the running configuration. The declared digest is computed only if proposals are enabled or the machine has
+   * reported drift.
+   */
   readonly configuration: { readonly declared: string | undefined; readonly running: string | undefined };
-  /** It has not come up with the declared version before. */
+  /** The machine has failed to come up with the declared version before. */
   readonly hasRolledBack: boolean;
 }
 
@@ -28,7 +31,10 @@ export interface Survey {
   readonly someFollow?: boolean;
 }
 
-/** Returns a function that compares the declarations with the fleet picture. It asks no device. `undefined`: the Nodes are not known now. */
+/**
+ * Returns a function that compares the declarations with the fleet picture, without contacting any device. That function returns
+ * `undefined` while the Nodes cannot be read.
+ */
 export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasCluster = true): () => Promise<Survey | undefined> {
   const { cluster, configs, inventory, policy } = ports;
   const readReports = followReports(runtime);
@@ -38,14 +44,14 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
     if (versioned.length === 0) return { machines: [], openRuns: [] };
     const { nodes = [], reachable = false } = cluster.seen() ?? {};
     if (hasCluster && !reachable) return undefined;
-    // Runs are read first: what a run that has ended has changed is then in the other records.
+    // Read the runs first. If a run has ended, the records that are read afterwards then already include its changes.
     const runs = [...(await runtime.picture.records<RunSummary>("runs")).values()];
     const [noted, versionsOf, reports] = await Promise.all([
       bucketCopy(runtime.picture, "seen"),
       readVersions({ runtime, ports }),
       readReports(),
     ]);
-    // One without a declared image may run another system, and counts once its Talos was seen.
+    // A machine without a declared image may run another operating system, so include it only once Talos was seen on it.
     const declaring = versioned.filter(({ name }) => configs.has(name) || talosRecord.in(noted, name)?.boot !== undefined);
     const names = declaring.map(({ name }) => name);
     const digests = await configs.digests(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
@@ -79,6 +85,6 @@ export const changing = {
   one: ["upgrade", "component-upgrade", "config-apply", "rebuild", "install"],
 };
 
-/** Whether any run changes what machines run, or asks whether it may. */
+/** Whether any open run is changing what machines run, or is waiting for approval to do so. */
 export const isChanging = ({ openRuns }: Survey): boolean =>
   openRuns.some((run) => changing.many.includes(run.function) || changing.one.includes(run.function));

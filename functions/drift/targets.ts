@@ -13,20 +13,20 @@ export const eventOf = {
   configuration: configRolloutRequested,
 } as Readonly<Record<Kind, EventDefinition>>;
 
-/** What a rollout would bring one machine to. */
+/** The state to which a rollout would bring one machine. */
 export interface Target {
   readonly of: Surveyed;
-  /** The same for machines that are declared alike. */
+  /** Describes the declared state. Machines with the same declaration have the same goal. */
   readonly goal: string;
-  /** Identifies what is proposed only once. */
+  /** Identifies the target, so that it is proposed only once. */
   readonly token: string;
-  /** The machine does not run it. */
+  /** The machine does not run the target yet. */
   readonly isDue: boolean;
 }
 
 export type Targets = Readonly<Record<Kind, readonly Target[]>>;
 
-/** The declared targets. Nothing is a target for a machine that runs a newer version. */
+/** The declared targets. A machine that runs a newer version than the declared one gets no target for that version. */
 export function targetsOf(machines: readonly Surveyed[], someFollow = false): Targets {
   const own = (of: Surveyed, goal: string, isDue: boolean): Target => ({ of, goal, token: tokenOf(of.machine.name, goal), isDue });
   const systemOf = ({ declared }: Surveyed) => {
@@ -41,7 +41,7 @@ export function targetsOf(machines: readonly Surveyed[], someFollow = false): Ta
   };
 }
 
-/** An upgrade of Kubernetes brings every machine to one version, so all must agree on it. */
+/** A Kubernetes upgrade brings every machine to the same version, so there is a target only if all declarations agree. */
 function ofKubernetes(machines: readonly Surveyed[]): Target[] {
   const [goal, ...others] = new Set(machines.flatMap(({ declared }) => declared.kubernetes ?? []));
   if (goal === undefined || others.length > 0 || machines.some((one) => differs(one, "kubernetes-ahead"))) return [];

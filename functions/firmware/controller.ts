@@ -24,8 +24,8 @@ const silentMs = 4 * 60_000;
 const atOnce = 16;
 
 /**
- * Follows the known firmware updates to their end, and reports those that last. It also reads the BMCs of Nodes in maintenance, to see a
- * flash before the BMC goes silent. `activityController` reads the others.
+ * Follows the known firmware updates until they end, and reports updates that take too long. Also reads the BMCs of Nodes in maintenance,
+ * to notice a flash before the BMC stops answering. `activityController` reads the other BMCs.
  */
 export function firmwareController(
   runtime: RuntimeContext,
@@ -55,12 +55,14 @@ export function firmwareController(
         const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
         const seenAt = clock.now();
         await each([...machines].filter(share.isMine), atOnce, async (machine) => {
-          // Another instance may still have this machine in its inventory.
+          // Delete the record only when the instances agree, because another Lightsout instance may still have this machine in its
+          // inventory.
           if (!hasBmc(machine)) return share.isAgreed ? flashes.change(machine, () => ({ machine })) : undefined;
           await flashes.change(machine, (record) =>
             (record.boot?.since ?? 0) < seenAt ? afterNode(record, nodeOf.get(machine), seenAt) : record,
           );
-          // The reading updates the record. The power controller reports a BMC that does not answer.
+          // Reading the activity updates the flash record. Errors are ignored, because the power controller reports a BMC that does not
+          // answer.
           await answerOrReason(() => power.of(machine, "to-show").activity(signal));
         });
         return undefined;
@@ -71,7 +73,7 @@ export function firmwareController(
           const { machine } = record;
           const flash = flashOf(record);
           const silence = powerRecord.in(powers, machine)?.silent;
-          // This replaces the problem of a silent BMC, which would advise cutting its power.
+          // This problem replaces the usual one for an unresponsive BMC, which would advise disconnecting the power.
           const isSilent = silence !== undefined && clock.now() - Date.parse(silence.since) >= silentMs;
           if (!flash || !hasBmc(machine) || (!isSilent && clock.now() - flash.since < lastingMs)) return [];
           const why = `${machine}: ${flashText(record)}${silence ? `, and its BMC cannot be read: ${silence.why}` : ""}`;

@@ -26,7 +26,9 @@ const readEveryMs = 60 * 60_000;
 const retryMs = 15 * 60_000;
 const atOnce = 16;
 
-/** Compares the firmware of machines with their declaration: hourly, and when the declaration changes. It only reports. */
+/**
+ * Compares each machine's firmware with its declaration, hourly and when the declaration changes. Reports differences, but changes nothing.
+ */
 export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Ports, "inventory" | "power">): Controller {
   const { clock, picture, store } = runtime;
   const watched = ports.inventory
@@ -35,7 +37,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
     .map((machine) => ({ machine, token: encodeToken(machine.name), declaration: declarationOf(machine) }));
   const keys = new Set(watched.flatMap(({ machine: { name } }) => [firmwareDriftRecord.key(name), flashRecord.key(name)]));
 
-  /** The machines that are not removed, each with its comparison if that was of the present declaration. */
+  /** The machines that have not been removed, each with its last comparison if that was made against the current declaration. */
   const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
     const [seen, ledger] = await Promise.all([bucketCopy(picture, "seen"), picture.records<LedgerEntry>("ledger")]);
     return watched.flatMap(({ declaration, machine, token }) => {
@@ -64,7 +66,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
           atOnce,
           async (machine) => {
             const [powers, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
-            // The power controller reports a silent BMC.
+            // Skip a machine that a run has claimed, or whose BMC does not answer. The power controller reports such a BMC.
             if (powerRecord.in(powers, machine.name)?.silent || claims.has(encodeToken(machine.name))) return;
             const found = await compareFirmware(machine.name, ports, signal).catch(
               (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),

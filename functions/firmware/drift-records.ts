@@ -6,12 +6,12 @@ import type { FirmwareDifference } from "./rules/declared.ts";
 /** The last comparison of a machine's firmware with its declaration. Kept in the bucket `seen`. */
 export interface FirmwareDrift {
   readonly at: number;
-  /** Stands for the declaration that was compared. */
+  /** A digest of the declaration that was compared. */
   readonly declaration: string;
   readonly differences: readonly FirmwareDifference[];
   /** The model that the BMC reports, if firmware is declared only for other models. */
   readonly unmatchedModel?: string;
-  /** Why the last reading failed. `differences` is then that of an earlier one. */
+  /** Why the last reading failed. If set, `differences` comes from an earlier reading. */
   readonly failure?: string;
 }
 
@@ -19,7 +19,7 @@ export type Comparison = Pick<FirmwareDrift, "differences" | "unmatchedModel">;
 
 export const firmwareDriftRecord = machineRecord<FirmwareDrift>("seen", "firmware-drift.");
 
-/** It leaves out the paths of images, which may differ between instances. */
+/** A digest of a machine's firmware declaration. Image paths are left out, because they may differ between Lightsout instances. */
 export const declarationOf = ({ bmc, firmware }: Machine): string =>
   tokenOf(
     bmc?.address,

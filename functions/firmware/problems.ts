@@ -64,7 +64,10 @@ function unread(pool: string, all: readonly Compared[]): Problem[] {
   ];
 }
 
-/** Reports declarations that match none of their machines, as after a typo. Other models in a mixed pool are no problem. */
+/**
+ * Reports declarations that match none of their machines, for example because of a typo. In a mixed pool, it is fine if only some machines
+ * match.
+ */
 export function unmatchedProblems(all: readonly { readonly machine: Machine; readonly last: FirmwareDrift | undefined }[]): Problem[] {
   if (!all.some(({ last }) => last?.unmatchedModel !== undefined)) return [];
   const byModels = Map.groupBy(all, ({ machine }) => machine.firmware?.map(({ model }) => model).join(", ") ?? "");

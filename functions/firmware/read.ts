@@ -23,12 +23,12 @@ export function firmwareOf(machine: string, { inventory, power }: ReadPorts): Fi
   });
 }
 
-/** A machine's firmware beside its declaration. */
+/** A machine's running firmware, together with its declaration. */
 export interface FirmwareReading {
   readonly running: RunningFirmware;
-  /** `undefined` if nothing is declared for its model. */
+  /** `undefined` if nothing is declared for the machine's model. */
   readonly declared: DeclaredFirmware | undefined;
-  /** Its model, in that case. */
+  /** The machine's model, if nothing is declared for it. */
   readonly unmatchedModel?: string;
   readonly settings: BiosSettings;
   readonly differences: readonly FirmwareDifference[];

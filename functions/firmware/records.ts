@@ -4,13 +4,19 @@ import { afterReading, type FlashRecord } from "./rules/flash.ts";
 
 export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
 
-/** An image that was held back at the gate may be sent much later, and its flash counts from then. */
+/**
+ * How long a repeated `start` counts as the same flash. An image that the last check held back may be sent much later, and the flash then
+ * counts from that later time.
+ */
 const sameFlashMs = 60_000;
 
-/** The firmware flashes that Lightsout started or saw. They outlast runs, restarts and a silent BMC. */
+/** The firmware flashes that Lightsout started or observed. The records survive the end of a run, a restart, and an unresponsive BMC. */
 export interface Flashes {
   of(machine: string): Promise<FlashRecord>;
-  /** The guard `firmware` calls this before an image is sent. Until `finish`, it blocks every run, including this one. Idempotent. */
+  /**
+   * Records a flash. The guard `firmware` calls this before an image is sent. Until `finish`, the flash blocks every run, including the run
+   * that started it. Idempotent.
+   */
   start(machine: string, flash: { readonly name: string; readonly run: string }): Promise<void>;
   /** Call this before the boot that applies an update. */
   startBoot(machine: string, boot: Omit<NonNullable<FlashRecord["boot"]>, "since">): Promise<void>;
@@ -42,7 +48,10 @@ export function createFlashes(store: Pick<EventStore, "kv">, now: () => number):
   };
 }
 
-/** Records the updates that any reading of `activity` shows. Wrap the devices themselves: an attestation must not end a flash. */
+/**
+ * Records the updates that any reading of `activity` shows. Wrap the real devices, below the attestations: an operator's confirmation that
+ * a machine is off must not end a flash.
+ */
 export function withFlashRecords(powers: Powers, store: Pick<EventStore, "kv">, now: () => number): Powers {
   const flashes = createFlashes(store, now);
   return {

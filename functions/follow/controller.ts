@@ -23,15 +23,18 @@ type Following = Pick<Ports, "cluster" | "configs" | "inventory" | "talos">;
 const settleMs = 10 * 60_000;
 const atOnce = 16;
 
-/** Since when each machine has been healthy with its configuration, or could not be saved. On the monotonic clock. */
+/**
+ * For each machine, since when it has been healthy with its current configuration, or since when that configuration could not be saved. The
+ * times are on the monotonic clock.
+ */
 const followTimers = defineTimers(() => ({
   healthySince: new Map<string, Sighting & { readonly at: number }>(),
   blocked: new Map<string, Obstacle & { readonly since: number }>(),
 }));
 
 /**
- * Saves the versions and the configuration of the machines with `talos.follow`. Every instance keeps its own copies, because any of them
- * may run a rebuild, and the cluster's keys must stay out of the store. Returns `undefined` if no machine follows.
+ * Saves the versions and the configuration of the machines with `talos.follow`. Every Lightsout instance keeps its own copies, because any
+ * instance may run a rebuild, and the cluster's keys must stay out of the store. Returns `undefined` if no machine has `talos.follow`.
  */
 export function followController(runtime: RuntimeContext, ports: Following): Controller | undefined {
   const { claims, clock, picture } = runtime;
@@ -42,20 +45,23 @@ export function followController(runtime: RuntimeContext, ports: Following): Con
   for (const machine of blocked.keys()) if (!followed.has(machine)) blocked.delete(machine);
   let hasLooked = false;
 
-  /** Returns why the configuration of a running machine was not saved. A failed write fails the round. */
+  /**
+   * Saves a machine's configuration once the machine has been healthy with it for `settleMs`. Returns the reason if the configuration of a
+   * running machine was not saved. A failed write fails the controller's round.
+   */
   const follow = async (machine: string, node: NodeView | undefined, signal: AbortSignal): Promise<Obstacle | undefined> => {
     const before = healthySince.get(machine);
     healthySince.delete(machine);
-    const found = await inspect(machine, node, { ...ports, followed }, signal);
-    if (!found || "is" in found) return found;
-    // A rebuild installs what was approved.
+    const inspected = await inspect(machine, node, { ...ports, followed }, signal);
+    if (!inspected || "is" in inspected) return inspected;
+    // Save nothing during a rebuild, which must install the copy that was approved.
     if ((await claims.holder(machine))?.function === "rebuild") return undefined;
-    const { obstacle, sighting, system, text } = found;
+    const { obstacle, sighting, system, text } = inspected;
     await followed.noteSystem(machine, system);
     if (obstacle) return { is: obstacle };
-    const at = before?.id === sighting.id && before.bootId === sighting.bootId ? before.at : clock.mono();
-    healthySince.set(machine, { ...sighting, at });
-    if (clock.mono() - at < settleMs) return { is: "unsettled" };
+    const healthyAt = before?.id === sighting.id && before.bootId === sighting.bootId ? before.at : clock.mono();
+    healthySince.set(machine, { ...sighting, at: healthyAt });
+    if (clock.mono() - healthyAt < settleMs) return { is: "unsettled" };
     const copies = copiesAfter(followed.of(machine), sighting, clock.now());
     if (copies) await followed.save(machine, text, copies);
     return undefined;
@@ -79,7 +85,7 @@ export function followController(runtime: RuntimeContext, ports: Following): Con
       hasLooked = true;
     },
     async problems(): Promise<Problem[] | undefined> {
-      // Every machine is unsettled after its boot.
+      // Every machine is `unsettled` for a while after a boot, so report that obstacle only if it lasts.
       const lasting = [...blocked].filter(([, { is, since }]) => is !== "unsettled" || clock.mono() - since >= patienceMs);
       return hasLooked ? staleCopies(new Map(lasting), followed, clock.now()) : undefined;
     },
@@ -93,7 +99,10 @@ interface Inspected {
   readonly obstacle: "unstored" | "unhealthy" | undefined;
 }
 
-/** Returns `undefined` for a machine that runs no Talos now, so that its configuration cannot change. */
+/**
+ * Reads a machine's configuration and health. Returns `undefined` if the machine is not running Talos now: its configuration cannot change
+ * then, so there is nothing to report.
+ */
 async function inspect(
   machine: string,
   node: NodeView | undefined,

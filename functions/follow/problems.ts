@@ -21,7 +21,7 @@ const obstacles = {
 } as const;
 
 const staleDays = 2;
-/** Longer than a boot and the wait for a copy. */
+/** How long an obstacle must last before it is reported. Longer than a boot plus the wait before a copy is saved. */
 export const patienceMs: number = 30 * 60_000;
 
 /** Lists the running machines whose copy is missing or old, with one problem for each cause. */

@@ -18,7 +18,8 @@ export async function readRunning(
     os.node(signal),
     os.system(signal),
   ]);
-  // All machines of a cluster accept its talosconfig, so an address that has moved would give this one the configuration of another.
+  // All machines of a cluster accept the same talosconfig. Check the identity, or an address that has moved would cause another machine's
+  // configuration to be saved for this machine.
   const { differs, matches } = compareIdentity(facts, identity);
   if (differs !== undefined || (node ? node.name !== facts.node : !matches)) {
     const found = differs ?? (node ? `the Node name ${node.name}` : "no Node name");
@@ -28,7 +29,7 @@ export async function readRunning(
   }
   const readFrom = copyIdOf(text);
   const before = configs.followed?.of(machine).system;
-  // Parsing thousands of unchanged configurations would take minutes.
+  // Reuse the saved versions if the configuration is unchanged, because parsing thousands of configurations would take minutes.
   const kubernetes =
     before?.readFrom === readFrom
       ? before.kubernetes

@@ -12,7 +12,7 @@ export async function awaitsBootstrap({ clock, picture }: Pick<RuntimeContext, "
   return (await createSeenHealthy(await picture.read(), clock).all()).size === 0;
 }
 
-/** One problem in place of the alarms that machines without a cluster would raise. */
+/** Reports a single problem for a cluster that does not exist yet, instead of the alarms that each machine would raise. */
 export async function findMissingCluster(runtime: Pick<RuntimeContext, "clock" | "picture">, ports: Sources): Promise<Problem[]> {
   if (!(await awaitsBootstrap(runtime, ports))) return [];
   return [

@@ -19,14 +19,14 @@ const lookBackMs = 7 * 86_400_000;
 const loggedMs = 45_000;
 const readMs = 20_000;
 
-/** Whether a run has restarted its machine into a new system, and ended before it saw the result. */
+/** Whether a run restarted its machine into a new system, and then ended before it could see the result. */
 function hasLostSight(entries: readonly Entry[]): boolean {
   const end = entries.at(-1);
   if (end?.is !== "finished") return false;
   return end.code === "not-booted" || (["cancelled", "superseded"].includes(end.status) && hasActed(entries, "os-reboot"));
 }
 
-/** Lets the watcher of Talos name the version and the cause of a rollback that comes after its upgrade has ended. */
+/** Lets the Talos watcher report the version and the cause of a rollback that happens after the upgrade run has ended. */
 export function lateRollbacks(
   { clock, ledger, store }: Pick<RuntimeContext, "clock" | "ledger" | "store">,
   ports: Pick<Ports, "talos">,

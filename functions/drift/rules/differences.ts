@@ -20,7 +20,7 @@ interface Reported {
   readonly onlyVersions?: boolean | undefined;
 }
 
-/** What was last seen of a machine. */
+/** The last observed state of a machine. */
 export interface LastSeen {
   readonly talos: string | undefined;
   readonly kubernetes: string | undefined;
@@ -29,7 +29,10 @@ export interface LastSeen {
   readonly reported: readonly Reported[];
 }
 
-/** How a machine differs, without what follows from another of its differences. What was never seen does not differ. */
+/**
+ * Lists how a machine differs from its declaration. Leaves out differences that only follow from another difference, and values that were
+ * never observed.
+ */
 export function differencesOf(declared: Declared, seen: LastSeen): Difference[] {
   const system = inVersion("talos", declared.version, seen.talos) ?? inImage(declared, seen.build);
   const versions = [system, inVersion("kubernetes", declared.kubernetes, seen.kubernetes)].filter((one) => one !== undefined);
@@ -39,7 +42,8 @@ export function differencesOf(declared: Declared, seen: LastSeen): Difference[] 
       const now = seen.node && (of === "labels" ? inLabels : inTaints)(declared, seen.node);
       return now ? [{ of, ...now }] : [];
     }
-    // The configuration names the versions too. An upgrade leaves the old installer in it, which a running machine does not use.
+    // The configuration also contains the versions, so do not report a version difference twice. An upgrade also leaves the old installer
+    // in the configuration, but a running machine does not use it.
     if (of === "configuration") return versions.length === 0 && !one.onlyVersions ? [one] : [];
     return of === "boot-order" || (of === "extensions" && !system) ? [one] : [];
   };

@@ -13,7 +13,7 @@ export type FirmwareChange = {
   /** All declared settings, because a new BIOS may reset those that are correct now. */
   readonly settings: BiosSettings;
   readonly changedSettings: readonly FirmwareDifference[];
-  /** Versions that differ, and have no image. */
+  /** Versions that differ from the declaration, but have no declared image. */
   readonly withoutImage: readonly FirmwareDifference[];
   /** Set if the BIOS changes, and disks are sealed to the TPM or may be. */
   readonly tpm?: "sealed" | "unknown";
@@ -21,7 +21,7 @@ export type FirmwareChange = {
   readonly unread?: "settings" | "pending";
 };
 
-/** The name of the act that flashes an image. The guard `firmware` records the flash under it. */
+/** The name of the action that flashes an image. The guard `firmware` records the flash under this name. */
 export const flashName = ({ name, to }: Update): string => `${name} update to ${to}`;
 
 export const isEmpty = ({ changedSettings, updates }: FirmwareChange): boolean => updates.length + changedSettings.length === 0;
@@ -29,11 +29,14 @@ export const isEmpty = ({ changedSettings, updates }: FirmwareChange): boolean =
 export const changesBios = ({ changedSettings, updates }: FirmwareChange): boolean =>
   changedSettings.length > 0 || updates.some(({ image }) => image.component === "bios");
 
-/** An approval holds for one digest. It has no paths, which may differ between instances. */
+/**
+ * Identifies a change. An approval is valid for one digest only. Image paths are left out, because they may differ between Lightsout
+ * instances.
+ */
 export const digestOf = ({ updates, ...rest }: FirmwareChange): string =>
   hash("sha256", canonical({ ...rest, updates: updates.map(({ from, image, to }) => [from, to, image.sha256]) }), "base64url").slice(0, 22);
 
-/** A canary stands for the machines of its model that get the same images and settings. */
+/** The key that groups machines for a canary: the same model, with the same images and settings to apply. */
 export function profileOf({ changedSettings, model, updates }: FirmwareChange): string {
   const targets = [...updates.map(({ image }) => image.sha256), ...changedSettings.map(({ name, to }) => [name, to])];
   return `${model} ${hash("sha256", canonical(targets)).slice(0, 8)}`;
@@ -47,13 +50,13 @@ export function guessDuration({ changedSettings, updates }: FirmwareChange, boot
   return updates.length * flashMs + boots * bootMs;
 }
 
-/** One side of a change, short enough for a table. */
+/** The old or the new side of a change, short enough for a table. */
 export function sideText({ changedSettings, updates }: FirmwareChange, side: "from" | "to"): string {
   const settings = changedSettings.length > 0 ? [side === "from" ? "old settings" : "new settings"] : [];
   return [...updates.map((update) => `${update.name} ${update[side]}`), ...settings].join(", ");
 }
 
-/** Versions have no reliable order, so this only warns. */
+/** Firmware versions have no reliable order, so an apparent downgrade only causes a warning. */
 const looksOlder = ({ from, to }: Update): boolean => to.localeCompare(from, "en", { numeric: true }) < 0;
 
 const arrow = ({ from, name, to }: FirmwareDifference): string => `${name}: ${from} → ${to}`;
@@ -69,7 +72,7 @@ export const changeLines = (change: FirmwareChange): string[] => [
   ...(change.withoutImage.length > 0 ? [`Not changed: ${withoutImageText(change)}`] : []),
 ];
 
-/** What a person must know before approving these changes, which are given by machine. */
+/** The warnings that the operator must read before approving these changes, which are keyed by machine. */
 export function warningsOf(changes: ReadonlyMap<string, FirmwareChange>): string[] {
   const warn = (applies: (change: FirmwareChange) => boolean, text: (machines: string) => string): string[] => {
     const machines = [...changes].flatMap(([machine, change]) => (applies(change) ? machine : []));

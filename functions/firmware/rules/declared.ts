@@ -1,7 +1,7 @@
 import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
 import type { BiosSettings, BiosValue, FirmwareComponent, RunningFirmware } from "#adapters/power/firmware/port.ts";
 
-/** In the order of an update: a new BIOS may need the new BMC. */
+/** The components in the order in which they are updated. The BMC is first, because a new BIOS may need the new BMC firmware. */
 export const components: readonly FirmwareComponent[] = ["bmc", "bios"];
 
 /** What is shown for a value that the BMC does not report. */
@@ -16,7 +16,7 @@ export function declaredFor(entries: readonly DeclaredFirmware[], model: string 
   return Object.assign({}, ...matching, { settings: Object.assign({}, ...matching.map(({ settings }) => settings)) });
 }
 
-/** The configuration has only texts. Each gets the type of the machine's value, if it can. */
+/** Declared settings are always strings. Converts each to the type of the machine's current value, where possible. */
 export function typedSettings({ settings = {} }: DeclaredFirmware, attributes: BiosSettings): BiosSettings {
   const typed = (text: string, like: BiosValue | undefined): BiosValue => {
     if (typeof like === "number" && /^-?\d+$/.test(text)) return Number(text);
@@ -31,7 +31,7 @@ export type FirmwareDifference = {
   readonly name: string;
   readonly from: string;
   readonly to: string;
-  /** `lightsout firmware` cannot change it: it has no image, or the BMC does not report it. */
+  /** `lightsout firmware` cannot fix this difference: no image is declared, or the BMC does not report the value. */
   readonly isManual?: true;
 };
 

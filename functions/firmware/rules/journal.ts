@@ -4,10 +4,10 @@ import { type FirmwareChange, flashName } from "./change.ts";
 /** The step whose result is the approved change. */
 export const changeStep = "validate the approved change";
 
-/** Acts that give the BMC an image or BIOS settings. */
+/** Whether an action sends an image or BIOS settings to the BMC. */
 export const changesFirmware = (verb: ActVerb): boolean => verb === "flash" || verb === "set-bios";
 
-/** The step that reads back what such an act has changed. */
+/** The name of the step that verifies the result of such an action. */
 export const verifyStep = (act: string): string => `${act}: verify`;
 
 /** Whether the run has sent an image or settings, and has not yet read the result back. */

@@ -4,10 +4,10 @@ import type { Update } from "./change.ts";
 /** A BIOS setting that an update has changed, by its name in the new BIOS. */
 export type SideEffect = { readonly name: string; readonly from: BiosSettings[string]; readonly to: BiosSettings[string] };
 
-/** Supermicro appends a number to each name, which may change with the version. */
+/** A setting's name without its numeric suffix. Supermicro appends a number to each name, which may change with the BIOS version. */
 const stemOf = (name: string): string => name.replace(/_[0-9A-F]{4}$/, "");
 
-/** Not "Inversions". */
+/** Matches the names of settings that hold a version, but not words such as "Inversions". */
 const versionNames = /(?<![a-z])version|Version|VERSION|[Rr]evision|[Mm]icrocode|(Build|Release)_?Date/;
 
 function isVersion({ from, name, to }: SideEffect, update: Pick<Update, "from" | "to">): boolean {
@@ -40,7 +40,7 @@ export function findSideEffects(
   });
 }
 
-/** A reason must stay short. The step's result has all of them. */
+/** Keeps the failure reason short. The step's result lists all side effects. */
 const maxListed = 20;
 
 export function sideEffectsText(effects: readonly SideEffect[]): string {

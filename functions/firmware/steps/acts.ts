@@ -9,7 +9,7 @@ export interface BmcRequest {
   readonly firmware: Firmware;
   readonly kind: TaskQuery["kind"];
   readonly before: readonly TaskRef[];
-  /** Set when the BMC has answered. A crash loses it, and the task is then found by `before`. */
+  /** Set when the BMC has answered. A crash loses the receipt, and the task is then found by comparing the BMC's tasks with `before`. */
   receipt?: TaskReceipt;
 }
 
@@ -18,14 +18,14 @@ export const queryOf = ({ before, kind, receipt }: BmcRequest): TaskQuery => ({ 
 export const isSilence = (error: unknown): boolean =>
   error instanceof DeviceError && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
 
-/** A request that the BMC or the port has rejected is not sent again. */
+/** Turns a rejection by the BMC or the port into a refusal, so that the request is not sent again. */
 function refuseIfRejected(error: unknown): never {
   const isRejected = error instanceof DeviceError && error.effect === "none" && !isSilence(error);
   if (error instanceof GateClosedError || !(isRejected || error instanceof UnsupportedError)) throw error;
   throw new RefusedError(explain(error), { cause: error });
 }
 
-/** The minutes that an upload may take: five, and its size at 2 Mbit/s. */
+/** The minutes that an upload may take: five, plus the time to transfer the image at 2 Mbit/s, and at most 45. */
 const uploadMinutes = (bytes: number): number => Math.min(45, 5 + Math.ceil(bytes / 15_000_000));
 
 function progressReporter({ name, to }: Update, permit: Permit): (progress: UploadProgress) => void {
@@ -37,7 +37,10 @@ function progressReporter({ name, to }: Update, permit: Permit): (progress: Uplo
   };
 }
 
-/** Gives the BMC an image. No observation proves that it did not arrive, so it is never sent again without a person. */
+/**
+ * Uploads an image to the BMC. No observation can prove that the image did not arrive, so it is never sent again unless the operator
+ * decides so.
+ */
 export function upload(update: Update, request: BmcRequest): Act {
   const { from, image, name, to } = update;
   const { firmware, machine } = request;
@@ -80,7 +83,7 @@ export function stageSettings(settings: BiosSettings, request: BmcRequest): Act 
   return {
     machine,
     verb: "set-bios",
-    // Pending values may lack the job that applies them, which only the port can tell.
+    // Always call the port, even if the values are already pending: they may lack the job that applies them, and only the port can tell.
     before: async () => ({ is: "not-done", seen: "the settings differ" }),
     async observe(signal) {
       if (request.receipt) return { is: "done", seen: `the BMC has the settings: ${request.receipt.answer}` };

@@ -13,25 +13,31 @@ import { requireIdle, validateSettings } from "./change.ts";
 import { bootToApply, powerDown, powerUp, type UpdatePorts } from "./power-cycle.ts";
 import { appliedProbe, askIfWritten, failed, steadyFor, untilResult, type WaitResult, writtenProbe } from "./waits.ts";
 
-/** A BMC that has restarted may answer, and then fail again. */
+/** How long a restarted BMC must keep answering. Such a BMC may answer once, and then fail again. */
 const bmcSteadyMs = 60_000;
 /** Some BMCs restart the host as soon as an image is staged. Our shutdown must not race with that. */
 const stagedSteadyMs = 10_000;
 
 /** Flashes one image of a drained machine, activates it, and checks the running version. */
-export async function applyImage(machine: string, update: Update, change: FirmwareChange, run: Step, ports: UpdatePorts): Promise<void> {
+export async function applyImage(
+  machine: string,
+  update: Update,
+  change: FirmwareChange,
+  runStep: Step,
+  ports: UpdatePorts,
+): Promise<void> {
   const { activation, image, needsHostOff, to } = update;
   const name = flashName(update);
-  const step = prefixed(run, `${name}: `);
+  const step = prefixed(runStep, `${name}: `);
   const request = await prepare(machine, "update", change.settings, step, ports);
   const difference = async (signal: AbortSignal): Promise<string | undefined> => {
     const running = (await request.firmware.running(signal))[image.component];
     return running === to ? undefined : `the ${update.name} version is ${running ?? notReported}, not ${to}`;
   };
-  const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes.finish(machine, run.self.run));
+  const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes.finish(machine, runStep.self.run));
 
   let down = needsHostOff && (await powerDown(machine, step, ports));
-  await send(name, upload(update, request), { isUnchanged: update === change.updates[0], down }, run, ports);
+  await send(name, upload(update, request), { isUnchanged: update === change.updates[0], down }, runStep, ports);
   const isWritten = writtenProbe(request, async (signal) => (await difference(signal)) === undefined, ports);
   const staysWritten = steadyFor(stagedSteadyMs, "the BMC has just written the image", isWritten, ports);
   let written = await untilResult({ name: "the BMC has written the image", probe: staysWritten, within: "60m" }, machine, step);
@@ -52,19 +58,24 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
     appliedProbe(request, difference),
     ports,
   );
-  const applied = await untilResult({ name: verifyStep(name), probe, within: "20m" }, machine, run);
+  const applied = await untilResult({ name: verifyStep(name), probe, within: "20m" }, machine, runStep);
   if (activation !== "host-restart") await endFlash("record that the BMC is back");
   requireSuccess(machine, applied);
 }
 
 /** Sets the BIOS settings that differ now, with one power cycle, and reads them back. */
-export async function applySettings(machine: string, { settings, updates }: FirmwareChange, run: Step, ports: UpdatePorts): Promise<void> {
+export async function applySettings(
+  machine: string,
+  { settings, updates }: FirmwareChange,
+  runStep: Step,
+  ports: UpdatePorts,
+): Promise<void> {
   const name = "BIOS settings";
-  const step = prefixed(run, `${name}: `);
+  const step = prefixed(runStep, `${name}: `);
   const compare = (signal: AbortSignal) => validateSettings(machine, settings, firmwareOf(machine, ports), signal);
   if ((await step.read("compare", compare, { timeout: "2m", attempts: 10 })).length === 0) return;
   const request = await prepare(machine, "settings", settings, step, ports);
-  await send(name, stageSettings(settings, request), { isUnchanged: updates.length === 0 }, run, ports);
+  await send(name, stageSettings(settings, request), { isUnchanged: updates.length === 0 }, runStep, ports);
   // Only some BMCs have a task for settings.
   const isStaged = writtenProbe(request, async () => true, ports);
   requireSuccess(machine, await untilResult({ name: "the BMC has staged them", probe: isStaged, within: "20m" }, machine, step));
@@ -74,10 +85,10 @@ export async function applySettings(machine: string, { settings, updates }: Firm
     const left = settingDifferences(settings, attributes);
     return left.length === 0 ? undefined : [differencesText(left), ...messages].join("; ");
   });
-  requireSuccess(machine, await untilResult({ name: verifyStep(name), probe, within: "10m" }, machine, run));
+  requireSuccess(machine, await untilResult({ name: verifyStep(name), probe, within: "10m" }, machine, runStep));
 }
 
-/** Records the tasks from before a request, so that its own task can be found after a crash. */
+/** Records the BMC's tasks before a request is sent, so that the request's own task can be identified after a crash. */
 async function prepare(
   machine: string,
   kind: BmcRequest["kind"],
@@ -91,7 +102,7 @@ async function prepare(
   return { machine, firmware, kind, before: await step.read("note the BMC's jobs", read, { timeout: "2m", attempts: 10 }) };
 }
 
-/** If the request is rejected, a machine that the run has not changed yet returns to service. */
+/** Performs the action. If the request is rejected and the run has not changed the machine yet, the machine returns to service. */
 async function send(
   name: string,
   act: Act,

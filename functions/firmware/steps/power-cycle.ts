@@ -11,9 +11,9 @@ import { bootTimeout } from "../../probes/lost.ts";
 
 export type UpdatePorts = Parameters<typeof switchOff>[3] & Parameters<typeof calibrate>[3] & Pick<Ports, "drills" | "restrictions">;
 
-/** Shuts a drained machine down. A shutdown that hangs is never ended by a cut. */
+/** Shuts a drained machine down. The machine is never forced off, even if the shutdown hangs. */
 export async function powerDown(machine: string, step: Step, ports: UpdatePorts): Promise<Before> {
-  // If its BMC has restarted it, the machine would ignore a shutdown until it has booted.
+  // If the BMC has just restarted the machine, the machine would ignore a shutdown until it has booted.
   const isUp = async (signal: AbortSignal): Promise<boolean> => {
     const [node, signs] = await Promise.all([ports.cluster.node(machine, signal), ports.os.signsOfLife(machine, signal)]);
     return node?.ready === "true" && (signs.length === 0 || signs.some(({ answered }) => answered));
@@ -42,7 +42,7 @@ export async function bootToApply(
   await step.run("record the end of the boot", () => flashes.change(machine, (record) => ({ ...record, boot: undefined })));
 }
 
-/** Powers a machine on that was shut down for a change that did not happen. */
+/** Powers a machine back on after it was shut down for a change that did not happen. */
 export async function powerUp(machine: string, { bootId, system }: Before, step: Step, ports: UpdatePorts): Promise<void> {
   await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
   await switchOn(machine, step, ports);
@@ -56,10 +56,13 @@ export const isDrillOutdated = (machine: string, step: Step, ports: UpdatePorts)
     return drill !== undefined && drill.hardware.firmware !== (await hardwareOf(machine, ports, signal)).firmware;
   });
 
-/** New firmware voids a drill and its boot signal. The outlets are not switched: their proof does not depend on firmware. */
-export async function drillAgain(machine: string, run: Step, ports: UpdatePorts): Promise<void> {
+/**
+ * Repeats the drill, because new firmware invalidates the last drill and its boot signal. The outlets are not tested again, because their
+ * result does not depend on firmware.
+ */
+export async function drillAgain(machine: string, runStep: Step, ports: UpdatePorts): Promise<void> {
   const prefix = "drill: ";
-  const step = prefixed(run, prefix);
+  const step = prefixed(runStep, prefix);
   const noteTime = (name: string): Promise<number> => step.read(name, () => ports.history.now());
   const hardware = await step.read("read its identity", (signal) => hardwareOf(machine, ports, signal));
   const began = await noteTime("note when it began");
@@ -69,11 +72,11 @@ export async function drillAgain(machine: string, run: Step, ports: UpdatePorts)
   await switchOn(machine, step, ports);
   await proveReturned(machine, step, ports, bootId, system);
   const back = await noteTime("note when it was back");
-  await calibrate(machine, false, run, ports);
+  await calibrate(machine, false, runStep, ports);
   const measured = { offMs: off - began, bootMs: back - off, gpus: ports.inventory.machine(machine).gpus };
   await step.run("store the result", async () => {
     const { outlets, startsWithMains } = (await ports.drills.of(machine)) ?? {};
-    await ports.drills.pass(machine, { run: run.self.run, hardware, ...measured, ...present({ outlets, startsWithMains }) });
+    await ports.drills.pass(machine, { run: runStep.self.run, hardware, ...measured, ...present({ outlets, startsWithMains }) });
   });
-  await run.emit("publish the passed drill", drillPassed, { machine, ...measured });
+  await runStep.emit("publish the passed drill", drillPassed, { machine, ...measured });
 }

@@ -9,10 +9,10 @@ export interface Missing {
   readonly fix: string;
 }
 
-/** The question of an installation that only lists the disks. */
+/** The name of the approval step of an installation that only lists the disks. */
 export const listDisksStep = "start it to list its disks";
 
-/** The command that changes a machine of the file. */
+/** The command that changes a machine's entry in lightsout.yaml. */
 export const initCommand = (machine: string, flags: string): string => `lightsout init --add --name ${shellWord(machine)} ${flags}`;
 
 /** The settings that a machine lacks, each with how to set it. */

@@ -8,12 +8,12 @@ const serviceFailure = /^(Error running|Failed to |Condition failed|Health check
 /** A task that has failed, or the last report of the services that the boot waits for. */
 const taskFailure = /^task \w+ \(\d+\/\d+\): (.*failed|service .* to be "up")/;
 
-/** The line of a boot's kernel log that best explains why the boot did not finish. It is only shown. */
+/** The line of a boot's kernel log that best explains why the boot did not finish. The line is for display only. */
 export function findBootFailure(log: readonly string[]): string | undefined {
   const lines = log.map(plainLine);
   const kernel = findTellingLine(lines)?.line;
   if (kernel !== undefined && isFatal(kernel)) return kernel;
-  // The reboot cancels whatever still waits.
+  // A reboot cancels every task that is still waiting, so these messages do not show the cause.
   const messages = lines.flatMap((line) => ofTalos.exec(line)?.[1] ?? []).filter((message) => !message.includes("context canceled"));
   const failures = new Map<string, string>();
   for (const message of messages) {

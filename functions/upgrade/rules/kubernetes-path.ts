@@ -11,7 +11,7 @@ export interface KubernetesUpgrade {
   readonly to: string;
   readonly machines: readonly {
     readonly name: string;
-    /** The versions of its Talos and its kubelet, as last seen. */
+    /** The machine's Talos and kubelet versions, as last observed. */
     readonly talos: string | null;
     readonly kubelet: string | null;
   }[];
@@ -49,6 +49,6 @@ export const isTooOld = (kubelet: string, server: string): boolean =>
 /** Whether `one` belongs to an older minor release than `other`. A version that cannot be parsed is older than every other. */
 export const isOlderMinor = (one: string, other: string): boolean => (minorOf(one) ?? -1) < (minorOf(other) ?? 0);
 
-/** The oldest of some versions. One that cannot be read comes first. */
+/** The oldest of the given versions. A version that cannot be parsed counts as the oldest. */
 export const oldestOf = (versions: readonly string[]): string | undefined =>
   versions.find((one) => minorOf(one) === undefined) ?? versions.toSorted((a, b) => Number(isOlder(b, a)) - Number(isOlder(a, b)))[0];

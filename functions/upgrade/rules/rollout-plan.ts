@@ -7,50 +7,50 @@ export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "
   /** Versions of Talos, or the fingerprints of configurations. */
   readonly from: string;
   readonly to: string;
-  /** Its pool, if that has a `maxUnavailable` of its own. */
+  /** The machine's pool, if that pool has its own `maxUnavailable`. */
   readonly pool?: string;
-  /** For an upgrade. Absent in the journals of earlier versions. */
+  /** The schematic to install, for an upgrade. Absent in the journals of earlier Lightsout versions. */
   readonly schematic?: string;
   /** For a configuration: whether the machine is drained and rebooted. */
   readonly reboots?: boolean;
   /** For firmware: identifies the approved change. */
   readonly digest?: string;
-  /** A guess of how long it takes, if that is more than one boot. */
+  /** An estimate of how long the change takes, if it takes longer than one boot. */
   readonly expectedMs?: number;
 };
 
-/** What a rollout will do, as shown to a person. */
+/** What a rollout will do, as shown to the operator. */
 export type RolloutPlan = {
   readonly order: readonly Planned[];
   /** What changes beyond `from` and `to`, in words. Machines with the same lines are named together. */
   readonly changes?: readonly { readonly machines: readonly string[]; readonly lines: readonly string[] }[];
-  /** How many workers may be away at a time, by pool; `otherPools` stands for those without a limit of their own. Absent means one. */
+  /** How many workers may be unavailable at a time, by pool. `otherPools` is the key for pools without their own limit. Defaults to 1. */
   readonly maxUnavailable?: { readonly [pool: string]: number };
-  /** A reboot that hangs is ended by one power cycle. The question says so. */
+  /** Set if a machine whose reboot hangs is power-cycled once. The approval request mentions this. */
   readonly cycleIfHung?: true;
-  /** The machines of `order` that sleep. Absent if none does. */
+  /** The sleeping machines in `order`. Absent if there are none. */
   readonly asleep?: readonly string[];
   /** The machines that already run the target. */
   readonly there: readonly string[];
-  /** What those run. Absent in the journals of earlier versions. */
+  /** The versions that the machines in `there` run. Absent in the journals of earlier Lightsout versions. */
   readonly theyRun?: readonly string[];
-  /** The machines that are left alone, and why. */
+  /** The machines that are skipped, each with the reason. */
   readonly left: { readonly [machine: string]: string };
-  /** The machines of `left` that do not serve. They count against `maxUnavailable`. */
+  /** The machines in `left` that are unhealthy. They count against `maxUnavailable`. */
   readonly broken?: readonly string[];
   /** What the rollout would wait for if it started now. */
   readonly obstacle?: string;
 };
 
-/** What a rollout brings to its machines. Its table is read from its journal, by the names of these steps. */
+/** The kind of change that a rollout makes. The rollout's progress table is built from its journal, using these step names. */
 export interface Subject {
   readonly is: "upgrade" | "configuration" | "firmware";
   /** The step that makes the plan. */
   readonly planStep: string;
-  /** The step that starts the run of one machine, and its event. */
+  /** The name of the step that starts the child run for one machine. The step emits `event`. */
   childStep(machine: string): string;
   readonly event: EventDefinition;
-  /** What a machine is when its run has succeeded. */
+  /** The word for a machine whose run has succeeded, such as "upgraded". */
   readonly done: string;
 }
 
@@ -79,7 +79,7 @@ export const subjects = {
   },
 } as const satisfies Record<string, Subject>;
 
-/** The steps that a rollout has for one machine, and that its table reads too. */
+/** The names of a rollout's steps for one machine. The progress table also looks these names up. */
 export const rolloutSteps = {
   against: (machine: string): string => `what speaks against ${machine}`,
   healthy: (machine: string): string => `${machine} is healthy`,
@@ -93,15 +93,15 @@ export const otherPools = "other pools";
 export const groupOf = (pool: string, { upgrade }: Pick<Policy, "upgrade">): string =>
   upgrade.pools?.get(pool)?.maxUnavailable === undefined ? otherPools : pool;
 
-/** A share is rounded down, but lets one machine go. */
+/** Converts a limit to a number of machines. A percentage is rounded down, but always allows at least one machine. */
 export const countOf = (most: MaxUnavailable, machines: number): number =>
   typeof most === "number" ? most : Math.max(1, Math.floor((machines * most.percent) / 100));
 
-/** How many machines may be away while this one is. */
+/** How many machines, including the given one, may be unavailable at the same time. */
 export const limitOf = ({ maxUnavailable }: RolloutPlan, { pool = otherPools, role }: Planned): number =>
   role === "worker" && maxUnavailable && Object.hasOwn(maxUnavailable, pool) ? (maxUnavailable[pool] ?? 1) : 1;
 
-/** What a rollout has changed, what it has found done, and which machines it has left alone. */
+/** Summarizes which machines a rollout changed, which already ran the target, and which were skipped. */
 export function rolloutResult(subject: Subject, { left, order, there, theyRun = [] }: RolloutPlan, changed: readonly Planned[]): string {
   const isUpgrade = subject.is === "upgrade";
   const changes = Map.groupBy(changed, ({ from, to }) => (isUpgrade ? `from Talos ${from} to ${to}` : `got the declared ${subject.is}`));

@@ -25,7 +25,10 @@ const newestKnown = Math.max(...Object.keys(releases).map(Number));
 /** Whether a version is newer than every Talos whose ranges are known. */
 export const isNewerThanKnown = (version: string): boolean => (minorOf(version) ?? 0) > newestKnown;
 
-/** What an operator has to approve about a step that `upgradeObstacle` cannot check. Patch releases share their ranges. */
+/**
+ * The warnings that the operator must approve for an upgrade that `upgradeObstacle` cannot check. A patch upgrade needs none, because all
+ * patch releases of a minor version have the same ranges.
+ */
 export function upgradeWarnings(from: string, to: string): string[] {
   if (!isNewerThanKnown(to) || minorOf(from) === minorOf(to)) return [];
   return [`Lightsout does not know Talos 1.${minorOf(to)}, and cannot check that it supports this upgrade and your Kubernetes version`];

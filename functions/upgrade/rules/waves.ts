@@ -3,23 +3,23 @@ export interface RolloutMachine {
   readonly machine: string;
   readonly role: "worker" | "control-plane";
   readonly profile: string;
-  /** Why it did not serve when the plan was made. */
+  /** Why the machine was unhealthy when the plan was made. */
   readonly sick?: string;
-  /** It has had repeated unplanned outages, so it goes last and is never a canary. */
+  /** The machine has had repeated unplanned outages, so it goes last and is never a canary. */
   readonly offender?: true;
-  /** It is broken, and the change is to correct that. It goes first, and is no canary. */
+  /** The machine is broken, and the change is meant to fix it. Such a machine goes first, and is not a canary. */
   readonly corrects?: true;
   /** The changed settings that Talos accepts now, and reads only at boot. */
   readonly atBoot?: readonly string[];
 }
 
-/** A canary stands for the machines of its kind. */
+/** The key that groups similar machines. A canary tests the change for all machines with the same key. */
 export const kindOf = ({ atBoot = [], profile, role }: RolloutMachine): string => [role, profile, ...atBoot].join(" ");
 
-/** A machine with its role in the rollout. A canary goes first, and tests the version for the machines like it. */
+/** A machine with its role in the rollout. A canary goes first, and tests the version for the other machines of its kind. */
 export interface Placed extends RolloutMachine {
   readonly canary: boolean;
-  /** The machines like it wait until it has been healthy for a while. */
+  /** The other machines of its kind wait until this canary has been healthy for the soak time. */
   readonly soaks: boolean;
 }
 
@@ -29,17 +29,17 @@ export interface Placed extends RolloutMachine {
  * problems that only show in etcd or an API server are found while most machines still run the old version.
  */
 export function wavesOf<Member extends RolloutMachine>(given: readonly Member[]): (Member & Placed)[] {
-  // A sick machine shows little about a version, and its failure would keep those after it waiting.
+  // An unhealthy machine is a poor test of a version, and its failure would block the machines after it.
   const rank = ({ offender, sick }: Member): number => (offender ? 2 : Number(sick !== undefined));
   const members = given.toSorted((a, b) => rank(a) - rank(b));
   const byKind = Map.groupBy(
     members.filter(({ corrects }) => !corrects),
     kindOf,
   );
-  const placed = members.map((one) => {
-    const [first, second] = byKind.get(kindOf(one)) ?? [];
-    const canary = first === one && !one.offender;
-    return { ...one, canary, soaks: canary && second !== undefined };
+  const placed = members.map((member) => {
+    const [first, second] = byKind.get(kindOf(member)) ?? [];
+    const canary = first === member && !member.offender;
+    return { ...member, canary, soaks: canary && second !== undefined };
   });
   const wave = ({ canary, role }: Placed) => (role === "control-plane" ? (canary ? 1 : 2) : canary ? 0 : 3);
   return placed.toSorted((a, b) => Number(!a.corrects) - Number(!b.corrects) || wave(a) - wave(b));
