@@ -112,7 +112,8 @@ const onceHealthy = (machine: string, command: Command): Advice =>
 function unattended({ machines, openRuns, someFollow }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
   const keysOf = (functions: readonly string[]) => new Set(openRuns.flatMap((run) => (functions.includes(run.function) ? run.key : [])));
   const busy = keysOf([...changing.one, "drift-repair"]);
-  const [talos, kubernetes] = [keysOf(["rollout", "bootstrap"]), keysOf(["kubernetes-upgrade", "bootstrap"])];
+  const talos = keysOf(["rollout", "bootstrap"]);
+  const kubernetes = keysOf(["kubernetes-upgrade", "bootstrap"]);
   const rolling: Partial<Record<Aspect, ReadonlySet<string>>> = {
     talos,
     "talos-ahead": talos,
@@ -128,7 +129,8 @@ function unattended({ machines, openRuns, someFollow }: Survey, proposals: reado
   return machines.flatMap((of) =>
     of.differences.flatMap((difference) => {
       const { name, pool } = of.machine;
-      const [key, rollouts] = [`${kindOf[difference.of]} ${name}`, rolling[difference.of]];
+      const key = `${kindOf[difference.of]} ${name}`;
+      const rollouts = rolling[difference.of];
       const proposal = proposed.get(key);
       const isProposed = coming.has(key) || (proposal && !proposal.outcome);
       return isProposed || busy.has(name) || rollouts?.has("cluster") || rollouts?.has(pool) ? [] : [{ of, difference, proposal }];

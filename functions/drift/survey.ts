@@ -58,7 +58,8 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
     const machines = await mapInSlices(runtime.clock, declaring, (machine): Surveyed => {
       const { name } = machine;
-      const [declared, node] = [configs.declared(name), nodeOf.get(name)];
+      const declared = configs.declared(name);
+      const node = nodeOf.get(name);
       const { boot, build = boot && { schematic: boot.schematic ?? null }, configuration } = talosRecord.in(noted, name) ?? {};
       const { kubernetes, talos } = versionsOf({ machine, node }, { node: node?.ready === "true" ? "ready" : "not-ready", states: [] });
       const seen = { talos: talos.running, kubernetes: kubernetes.running, build, node, reported: reports.drift.get(name) ?? [] };

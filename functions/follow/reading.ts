@@ -10,7 +10,8 @@ export async function readRunning(
   { configs, inventory, talos }: Pick<Ports, "configs" | "inventory" | "talos">,
   signal: AbortSignal,
 ): Promise<{ readonly text: string; readonly system: FollowedSystem }> {
-  const [os, facts] = [talos.of(machine), inventory.machine(machine)];
+  const os = talos.of(machine);
+  const facts = inventory.machine(machine);
   const [text, { tag: version }, schematic = null, node, identity] = await Promise.all([
     os.configuration(signal),
     os.version(signal),

@@ -11,7 +11,8 @@ const stemOf = (name: string): string => name.replace(/_[0-9A-F]{4}$/, "");
 const versionNames = /(?<![a-z])version|Version|VERSION|[Rr]evision|[Mm]icrocode|(Build|Release)_?Date/;
 
 function isVersion({ from, name, to }: SideEffect, update: Pick<Update, "from" | "to">): boolean {
-  const [before, after] = [String(from), String(to)];
+  const before = String(from);
+  const after = String(to);
   return (versionNames.test(name) && /\d/.test(after)) || (before.includes(update.from) && after.includes(update.to));
 }
 
@@ -27,7 +28,8 @@ export function findSideEffects(
       Object.keys(one).filter((name) => !Object.hasOwn(other, name)),
       stemOf,
     );
-  const [removed, added] = [onlyIn(before, after), onlyIn(after, before)];
+  const removed = onlyIn(before, after);
+  const added = onlyIn(after, before);
   const oldNameOf = (name: string): string => {
     const [old, ...others] = removed.get(stemOf(name)) ?? [];
     const isRenamed = old !== undefined && others.length === 0 && added.get(stemOf(name))?.length === 1;

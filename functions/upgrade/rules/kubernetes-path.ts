@@ -25,7 +25,8 @@ const kubeletBehind = 3;
  * upgrade-k8s`.
  */
 export function kubernetesObstacle({ from, machines, to }: KubernetesUpgrade): string | undefined {
-  const [now, next] = [minorOf(from), minorOf(to)];
+  const now = minorOf(from);
+  const next = minorOf(to);
   if (now === undefined) return `the control planes run ${from}, which is not a version of Kubernetes 1`;
   if (next === undefined) return `${to} is not a version of Kubernetes 1`;
   if (isOlder(to, from)) return `${to} is older than ${from}`;

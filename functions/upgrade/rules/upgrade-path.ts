@@ -47,7 +47,8 @@ export interface Upgrade {
 
 /** Why a machine must not be upgraded from one version of Talos to another in one step; `undefined` if it may be. */
 export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgrade): string | undefined {
-  const [now, next] = [minorOf(from), minorOf(to)];
+  const now = minorOf(from);
+  const next = minorOf(to);
   if (now === undefined) return `it runs ${from}, which is not a version of Talos 1`;
   if (next === undefined) return `${to} is not a version of Talos 1`;
   const release = releases[next];
