@@ -1,6 +1,6 @@
-/** What people have approved in a run, and when. */
+/** The items that operators have approved in a run, each with the time of its approval. */
 export class Approved extends Map<string, number> {
-  /** The guards whose own question a person has approved. */
+  /** The names of the guards whose own approval request an operator has approved. */
   readonly guards: ReadonlySet<string>;
 
   constructor(things: Iterable<readonly [string, number]>, guards: Iterable<string>) {
@@ -8,7 +8,7 @@ export class Approved extends Map<string, number> {
     this.guards = new Set(guards);
   }
 
-  /** Also knows the bare name of a guard, which is what guards of the first release ask for. */
+  /** Also accepts the bare name of a guard, because guards that were written for the first release look approvals up by that name. */
   override has(key: string): boolean {
     return super.has(key) || this.guards.has(key);
   }

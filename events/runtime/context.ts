@@ -20,7 +20,7 @@ export interface BaseContext extends FleetRecords {
   readonly clock: Clock;
   readonly bus: Bus;
   readonly picture: FleetPicture;
-  /** What is wrong with this process. `attention` includes it. */
+  /** The problems of this process. `attention` includes them. */
   readonly localProblems: LocalProblems;
   readonly specs: readonly FunctionSpec[];
   readonly precedence: Precedence;
@@ -32,9 +32,9 @@ export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
   readonly makeSafe: MakeSafe;
-  /** Completes "would …" for a run that only observes. Default: every act that it declares. */
+  /** Describes what an `observed` run would have done, as the text after "would". Default: a list of all the actions that it declares. */
   readonly planActs?: ((id: string, machine: string, journal: readonly Entry[]) => Promise<string | undefined>) | undefined;
-  /** Says why a machine does not serve, for the reason of a run that has failed to bring it back. */
+  /** Explains why a machine is not in service. The text is added to the reason of a run that failed to bring the machine back. */
   readonly explainOutage?: ((machine: string, signal: AbortSignal) => Promise<string | undefined>) | undefined;
   /** Stores the messages of `step.notify`. Without it they are not sent. */
   readonly notify?: Notify | undefined;
@@ -46,7 +46,7 @@ export interface RuntimeContext extends BaseContext {
    * cost more than the steps themselves.
    */
   readonly indexTimer: SharedTimer;
-  /** Who is asked if a run does not name an approver. */
+  /** Who is asked for approval if a run does not name an approver. */
   readonly approvers: string;
   /** Which kinds of plans need a second person's approval. */
   readonly approvals: Approvals;
@@ -78,7 +78,7 @@ export interface RunContext {
   readonly spec: FunctionSpec;
   readonly name: RunName;
   readonly event: StoredCloudEvent;
-  /** The position of the event that started it. */
+  /** The position of the event that started the run. */
   readonly position: number;
   readonly journal: Journal;
   readonly control: Control;
@@ -86,7 +86,7 @@ export interface RunContext {
   show(state: RunState): void;
 }
 
-/** What lists show of a run. */
+/** The state of a run as run lists show it. */
 export interface RunState {
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;
@@ -109,7 +109,7 @@ export const machineOf = (spec: FunctionSpec, key: string): string | undefined =
 
 /** Limits how many runs of one pool work at the same time. A waiting run takes no slot, and operators' runs need none. */
 export interface Slots {
-  /** @param pool default: that of the built-in functions */
+  /** @param pool default: the pool of the built-in functions */
   with<Result>(lane: Lane, work: () => Promise<Result>, pool?: string): Promise<Result>;
   /** Whether `with` would have to wait. */
   isFull(lane: Lane, pool?: string): boolean;

@@ -12,7 +12,7 @@ export class RunEnd extends Error {
 }
 
 export type End =
-  /** The run ends with this status. `urgent`: the machine goes to an order that takes its power away, whatever state it is in. */
+  /** The run ends with this status. `urgent` means that the machine is taken over by a request that powers it off in any state. */
   | {
       readonly kind: "finish";
       readonly status: RunStatus;
@@ -22,9 +22,9 @@ export type End =
       readonly urgent?: true;
       /** The function threw an error that only a bug causes, such as a `TypeError`. */
       readonly isBug?: true;
-      /** The run's event was skipped: another run handles the same reason, or the reason has gone. */
+      /** The run's event was skipped, because another run handles the same cause or the cause has gone. */
       readonly isSkipped?: true;
-      /** The runtime has found the run's restart needless, and so must remove the run's cordon. */
+      /** The runtime has found that the run's restart is not needed, so the runtime must remove the run's cordon. */
       readonly isCalledOff?: true;
     }
   /** The run waits for a person's decision. */
@@ -33,7 +33,7 @@ export type End =
   | { readonly kind: "stopped" }
   /** Run the handler again from the top (tests replay after every step). */
   | { readonly kind: "replay" }
-  /** An interrupted run is safe, and its function begins anew. */
+  /** The machine of an interrupted run is in a safe state, and the function restarts from the top. */
   | { readonly kind: "anew" };
 
 /** Requests to a run that is being executed. The run obeys them wherever it waits, but never between an intent and its outcome. */
@@ -41,9 +41,9 @@ export interface Control {
   /** Ends the run at its next boundary; the first end wins. */
   end(end: End): void;
   readonly ended: End | undefined;
-  /** This worker is stopping. What it cannot write now is left to the next worker. */
+  /** This worker is stopping. Writes that fail now are left to the next worker. */
   readonly stopping: boolean;
-  /** An urgent end was requested, first or not. */
+  /** An urgent end was requested, even if another end was requested before it. */
   readonly isUrgent: boolean;
   /** Calls `listener` once the run is asked to finish, as opposed to a stop of its worker. Returns a function that stops listening. */
   onFinish(listener: () => void): () => void;
@@ -66,7 +66,7 @@ export function createControl(clock: Clock): Control {
   let isFinishing = false;
   const listeners = new Set<() => void>();
   let waiting: AbortController | undefined;
-  /** The controller of the last wait, if nothing woke it. Creating one costs more than the wait. */
+  /** The `AbortController` of the last wait, kept for reuse if it was not aborted. Creating a new one costs more than the wait. */
   let unused: AbortController | undefined;
   let missed = false;
   const wake = () => {

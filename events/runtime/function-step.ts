@@ -37,7 +37,7 @@ export interface NotifyOptions {
 
 /** A message from a function. */
 export interface Notice extends NotifyOptions {
-  /** The same whenever its step is repeated. */
+  /** The id stays the same when the step is repeated. */
   readonly id: string;
   readonly function: string;
   readonly text: string;

@@ -22,34 +22,34 @@ export interface HandlerContext {
 export interface FunctionWarning {
   /** The `path:line` of the call, if it is known. */
   readonly at?: string;
-  /** What is wrong, and what follows from it. */
+  /** Describes the mistake and its consequence. */
   readonly text: string;
   readonly fix: string;
 }
 
-/** A recorded step that a replay has not reached. `instead` is the first new step that it ran. */
+/** A recorded step that a replay has not reached. `instead` is the first new step that the replay ran. */
 export interface SkippedStep {
   readonly step: string;
   readonly instead?: string | undefined;
 }
 
-/** What the checks around a site's handler need from its run. */
+/** The services that a run provides to the checks around a site's handler. */
 export interface HandlerChecks {
   warn(warning: FunctionWarning): void;
-  /** Valid when the handler has returned. */
+  /** Returns the recorded step that the replay skipped, if any. Valid only after the handler has returned. */
   skipped(): SkippedStep | undefined;
 }
 
-/** A run whose journal cannot be replayed. Its arm is revoked, and each of its intents has an outcome. */
+/** A run whose journal cannot be replayed. Its network boot permission has been revoked, and each of its intents has an outcome. */
 export interface InterruptedRun extends HandlerContext {
   readonly machine: string;
-  /** Its acts that have happened or may have, oldest first. */
+  /** The run's actions that have happened or may have happened, oldest first. */
   readonly acts: readonly PastAct[];
-  /** Its journal. Another revision wrote it, so results may have any shape. */
+  /** The run's journal. Another revision wrote it, so results may have any shape. */
   readonly entries: readonly Entry[];
 }
 
-/** How an interrupted run goes on: its function begins from the top, it ends ok, or it waits for a person. */
+/** How an interrupted run continues: its function restarts from the top, the run ends as `ok`, or the run waits for an operator. */
 export type Sequel =
   | { readonly is: "anew" }
   | { readonly is: "done"; readonly reason?: string | undefined }
@@ -57,9 +57,12 @@ export type Sequel =
 
 /** What a function does with a run whose journal it cannot replay. */
 export interface IfInterrupted<Run = InterruptedRun> {
-  /** The run begins anew, unless it has done one of these acts. */
+  /** The run restarts from the top, unless it has performed one of these actions. */
   readonly after: readonly ActVerb[];
-  /** Continues a run that has done one of them, or has started child runs. Without it, a run that has done one of them parks. */
+  /**
+   * Continues a run that has performed an action in `after`, or has started child runs. Without `finish`, a run that has performed such an
+   * action is parked.
+   */
   finish?(run: Run): Promise<Sequel>;
 }
 
@@ -69,7 +72,7 @@ export interface FunctionSpec {
   readonly id: string;
   /** Names the function's steps and their results: a journal is replayed only by the revision that wrote it. Default 0. */
   readonly revision?: number | undefined;
-  /** The version of the API that its code was written for. If absent, it is guessed from the source text. */
+  /** The API version that the function was written for. If absent, the version is guessed from the source text. */
   readonly apiVersion?: 1 | 2 | undefined;
   /** Set for a site's own function. A replacement has the id and the event of a built-in one. */
   readonly own?: "added" | "replacement" | undefined;
@@ -77,25 +80,28 @@ export interface FunctionSpec {
   readonly countsSleeps?: true;
   /** Set by `testRun` for a site's function, so that its restarts follow the same rules as on a site. */
   readonly isTested?: true;
-  /** Its author has declared that it replaces the built-in function with its id. */
+  /** The author has declared that this function replaces the built-in function with the same id. */
   readonly replaces?: boolean | undefined;
-  /** For a site's function: the `path:line` of its `defineFunction`, and the warnings that need no run. */
+  /** For a site's function: the `path:line` of its `defineFunction` call, and the warnings that are known without running it. */
   readonly declaration?: { readonly at?: string | undefined; readonly warnings: readonly FunctionWarning[] } | undefined;
-  /** How its steps are shown. Default: under their names. */
+  /** How the function's steps are shown. Default: under their names. */
   readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */
   readonly file?: string | undefined;
-  /** A digest of that file and of those that it imports. */
+  /** A digest of `file` and of the files that it imports. */
   readonly digest?: string | undefined;
   /** The site's configured budgets for restarts. */
   readonly budget?: { readonly perMachine: readonly Rate[]; readonly fleet: Rate } | undefined;
-  /** Default: an interrupted run that has done more than cordon its machine parks. */
+  /** Default: an interrupted run is parked if it has done more than cordon its machine. */
   readonly ifInterrupted?: IfInterrupted | undefined;
   readonly on: EventDefinition;
-  /** Further events that must be known from the start, such as those that it waits for. Of two with one type, the first counts. */
+  /**
+   * Further events that must be known from the start, such as those that the function waits for. If two have the same type, the first is
+   * used.
+   */
   readonly events?: readonly EventDefinition[] | undefined;
   readonly uses: readonly string[];
-  /** The only acts it may perform. A function with acts claims its event's machine before anything else. */
+  /** The only actions that the function may perform. A function with actions claims its event's machine before anything else. */
   readonly acts: readonly ActVerb[];
   /** The acts that every run performs. If a guard refuses one of them, the run is refused before its first act. */
   readonly certain: readonly ActVerb[];
@@ -108,21 +114,22 @@ export interface FunctionSpec {
   readonly cancelOn: EventDefinition | undefined;
   /** An event is skipped while the function has an open run for the same key. */
   readonly skipIfRunning?: boolean | undefined;
-  /** When this event arrives for the run's machine, questions that the run asked earlier need no answer any more. */
+  /** When this event arrives for the run's machine, the run's open approval requests are withdrawn. */
   readonly overtakenBy?: EventDefinition | undefined;
-  /** The first sentence of a guard's question, while the run has not yet taken the machine down. It says what the whole run does. */
+  /** The first sentence of a guard's approval request, used until the run has taken the machine down. It says what the whole run does. */
   readonly question?: ((machine: string) => string) | undefined;
   /** The limit of a run's working time. Waiting for people, guards, claims and events does not count. */
   readonly timeout: Duration;
   /** For a site's function, a limit on its own restarts and those that it causes. `siteFleet` is a second rate for the fleet. */
   readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate; readonly siteFleet?: Rate } | undefined;
   /**
-   * Data that must be read when the run is ordered, so it is read before the run waits for its machine. The step with this name returns it.
+   * Data that must be read at the time of the request, so it is read before the run waits for its machine. The step with this name returns
+   * the data.
    */
   readonly notes?:
     | { readonly step: string; readonly read: (machine: string, ports: never, signal: AbortSignal) => Promise<Json> }
     | undefined;
-  /** Its code calls `permit.gate()` without waiting for it, so the gate of each act is passed before the act begins. */
+  /** The function calls `permit.gate()` without awaiting it, so the runtime passes the gate of each action before the action begins. */
   readonly gatesEarly?: boolean;
   /** The returned text is recorded as the run's reason when it succeeds. */
   readonly handler: (context: HandlerContext) => Promise<string | undefined>;
@@ -143,14 +150,14 @@ export interface ActIntent {
   /** How many restarts of the machine the run has completed. Default 0. */
   readonly restarts?: number;
   /**
-   * What people have approved in this run, in the format of `agreedTo`, and when: a `ReadonlyMap<string, number>`. The runtime skips
-   * approved questions by itself.
+   * The items that operators have approved in this run, in the format of `agreedTo`, with the time of approval: a
+   * `ReadonlyMap<string, number>`. The runtime itself skips approval requests for items that are already approved.
    */
   // biome-ignore lint/suspicious/noExplicitAny: programs of the first release read and write a Set here, and no other type admits both
   readonly approved: any;
   /** The latest result of the act's observation. */
   readonly observed: Observation;
-  /** The act is only planned: what its event orders is not in the ledger yet. */
+  /** The action is only planned, so the desired power state that its event sets is not in the ledger yet. */
   readonly planned?: boolean;
 }
 
@@ -164,26 +171,31 @@ export interface Guard {
    * The guard reserves something, such as a use of a budget. It is asked last, only if all other guards allow the act, and never in a plan.
    */
   readonly reserves?: boolean;
-  /** Releases what this guard has reserved for the run, because another guard objected before the reservation was used. */
+  /** Releases this guard's reservation for the run, because another guard objected before the reservation was used. */
   giveBack?(intent: ActIntent): Promise<void>;
-  /** Called when a run has ended, possibly more than once: releases what was reserved for something that the run never did. */
+  /** Called when a run has ended, possibly more than once. Releases the reservations for actions that the run never performed. */
   ended?(run: { readonly machine: string; readonly run: string }, entries: readonly Entry[]): Promise<void>;
   /** For guards that reserve after a run's first act: whether the run has its reservation already, and keeps it if other guards object. */
   has?(intent: ActIntent): Promise<boolean>;
-  /** False only where the guard allows the act without reading anything. Lists then skip the guard, which adds up over many machines. */
+  /**
+   * Returns false only if the guard allows the action without reading anything. Lists then skip the guard, which saves time in a large
+   * fleet.
+   */
   concerns?(intent: ActIntent): boolean;
   /** The verdict of a reserving guard without reserving anything, for plans. */
   preview?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
   /**
-   * Asked again immediately before the request is sent, which only `allow` permits. For conditions that may change at any moment and can be
-   * read within a second: people's orders, and whether a machine has come back.
+   * Called immediately before the request is sent, which happens only if the verdict is `allow`. Use it for conditions that may change at
+   * any moment and can be read within a second, such as operators' commands and whether a machine has come back.
    */
   atGate?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
-  /** The guard is asked again while its question is open. The question ends when the guard neither asks nor waits. */
+  /**
+   * The guard is checked again while its approval request is open. The request is withdrawn when the verdict is neither `ask` nor `wait`.
+   */
   readonly withdrawsQuestions?: boolean;
   /**
-   * For an act that this guard may hold back later: a test that is repeated while any guard's question about the act is open. The question
-   * is withdrawn when the test returns true, and the act is judged again.
+   * For an action that this guard may block later, returns a test that is repeated while any guard's approval request for the action is
+   * open. When the test returns true, the request is withdrawn and the guards are checked again.
    */
   interrupts?(intent: ActIntent): ((signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Why the machine's present boot may take longer than usual. Meanwhile `step.until` does not time out in a run that has acted on it. */

@@ -1,17 +1,20 @@
-// Every question of built-in code says when it is no longer needed. A site's function may leave that out.
+// Every approval request of built-in code must say when it is no longer needed. A site's function may leave that out.
 import { isObject } from "../json.ts";
 import type { Approval, Step } from "./step.ts";
 
-/** The test that withdraws a question. */
+/** The test that withdraws an approval request. */
 export type Needless = NonNullable<Approval["needless"]>;
 
-/** The `needless` of a question whose reason cannot end, such as the consent to a plan that a person has ordered. It is never called. */
+/**
+ * The `needless` test of an approval request whose reason cannot end, such as the approval of a plan that an operator has requested. The
+ * runtime never calls it.
+ */
 export const neverNeedless: Needless = async () => false;
 
 /**
- * The `needless` of a question about an obstacle that may go away. When `isGone` returns a true value, the question is withdrawn and the
- * run continues without an approval, which `isDecidedByPerson` shows. Unlike with `doneWhenOvertaken`, the `overtakenBy` event still ends
- * the run.
+ * Creates the `needless` test of an approval request about an obstacle that may go away. When `isGone` returns a truthy value, the request
+ * is withdrawn and the run continues without an approval, which the caller can detect with `isDecidedByPerson`. Unlike with
+ * `doneWhenOvertaken`, the `overtakenBy` event still ends the run.
  */
 export const resolvedIf =
   (isGone: Needless): Needless =>
@@ -21,10 +24,10 @@ export const resolvedIf =
 /** Whether a result comes from `resolvedIf`. It is plain data, because the test may run in another process. */
 export const isResolution = (found: unknown): boolean => isObject(found) && Reflect.get(found, "isResolved") === true;
 
-/** A question of a built-in runbook or fragment. */
+/** An approval request of a built-in runbook or fragment. */
 export interface BuiltinApproval extends Approval {
   readonly needless: Needless;
-  /** `needless` is costly, so it is called less often as the question ages, down to once in two minutes. */
+  /** `needless` is costly, so it is called less often as the approval request ages, down to once in two minutes. */
   readonly backsOff?: boolean;
 }
 

@@ -36,7 +36,7 @@ export type ActVerb =
 export const cutsPower = (verb: ActVerb): boolean => verb === "force-off" || verb === "mains-off";
 /** Whether the act switches a machine off in any way. */
 export const switchesOff = (verb: ActVerb): boolean => cutsPower(verb) || verb === "power-off" || verb === "os-shutdown";
-/** Whether the act switches a machine on. A machine may start as soon as it has mains. */
+/** Whether the action powers a machine on. A machine may start as soon as its outlet is switched on. */
 export const switchesOn = (verb: ActVerb): boolean => verb === "power-on" || verb === "mains-on";
 /** Whether the act restarts a running machine by itself. */
 export const reboots = (verb: ActVerb): boolean => ["reset", "os-reboot", "os-reset", "rollback"].includes(verb);
@@ -58,7 +58,7 @@ export interface Permit {
   gate(): Promise<void>;
   /** Aborts at the act's hard timeout. */
   readonly signal: AbortSignal;
-  /** Shows in lists how far a long request is. */
+  /** Shows the progress of a long request in run lists. */
   showProgress?(text: string): void;
 }
 
@@ -66,9 +66,9 @@ const minted = new WeakMap<Permit, (() => void) | undefined>();
 const admitted = new WeakSet<Permit>();
 
 /**
- * Creates a permit that `admit` accepts once. Only the runtime may call this, and the hardware test, which has none.
+ * Creates a permit that `admit` accepts once. Only the runtime may call this, and the hardware test, which has no runtime.
  *
- * @param admitOriginal for the copy of a permit in another process. Throws if the original cannot be admitted
+ * @param admitOriginal set if the permit is a copy in another process. It throws if the original permit cannot be admitted
  */
 export function mintPermit(permit: Permit, admitOriginal?: () => void): Permit {
   minted.set(permit, admitOriginal);

@@ -1,4 +1,4 @@
-// How runs pass on who ordered them, and what caused them.
+// Passes the requester and the cause of a run on to the events that the run emits.
 import type { EventAbout } from "../bus.ts";
 import { extendChain, functionsIn, orderedBy } from "../chain.ts";
 import type { StoredCloudEvent } from "../define-event.ts";
@@ -12,8 +12,8 @@ import type { FunctionSpec } from "./function.ts";
 const slowRunMs = 60_000;
 
 /**
- * The event as one function's run sees it. A function that a site has added carries out a person's order only if the event is the site's
- * own, and only once in a chain. On a built-in event it is a hook: the person asked for something else.
+ * Returns the event as one function's run sees it. A function that a site has added acts for an operator only if the event is the site's
+ * own, and only once in a chain. On a built-in event the function is a hook, because the operator asked for something else.
  */
 export function eventFor(spec: FunctionSpec, event: StoredCloudEvent): StoredCloudEvent {
   const isRepeat = spec.own !== undefined && functionsIn(event).includes(spec.id);
@@ -23,7 +23,7 @@ export function eventFor(spec: FunctionSpec, event: StoredCloudEvent): StoredClo
   return { ...rest, lsauto: true };
 }
 
-/** What an event about a run, such as its end, inherits from the run with this journal. */
+/** Returns the provenance that an event about a run, such as `run-finished`, inherits from the run with this journal. */
 export function consequenceOf(
   { clock, site }: Pick<BaseContext, "clock" | "site">,
   [started]: readonly Entry[],
@@ -35,7 +35,10 @@ export function consequenceOf(
   return { provenance: { lschain, lsdepth } };
 }
 
-/** What an event inherits from the run that emits it. The actor stays, so the rule of a second person holds for all that follows. */
+/**
+ * Returns the actor and provenance that an event inherits from the run that emits it. The actor is kept, so that the rule that a second
+ * person must approve also applies to all runs that follow.
+ */
 export function emittedBy({ event, journal: { entries }, runtime, spec }: RunContext): Pick<EventAbout, "actor" | "provenance"> {
   const { lsactor: actor, lsapproved, lsauto } = event;
   const isApproval = (entry: Entry): boolean =>

@@ -9,13 +9,13 @@ import type { ActVerb, Permit } from "./permit.ts";
 /** The result of an observation. An unchanged fingerprint, a transitional state and an error all count as `cannot-tell`. */
 export interface Observation {
   readonly is: "done" | "not-done" | "cannot-tell";
-  /** What was seen, for the journal and for people. */
+  /** A description of the observed state, for the journal and for operators. */
   readonly seen: string;
-  /** With `done`: what was seen, for decisions. It is stored, and returned in the action's outcome. */
+  /** With `done`: the observed state as a code that a function can test. It is stored, and returned in the action's outcome. */
   readonly code?: ActCode;
-  /** Before `mains-off`: the machine was shut down, so guards need not treat the cut as an interruption. */
+  /** Before `mains-off`: the machine was shut down, so guards need not treat switching its outlet off as an interruption. */
   readonly isDown?: true;
-  /** With `done`: the run no longer wants the act or what would follow it, so guards need not treat it as an interruption. */
+  /** With `done`: the run no longer needs the action or those that would follow it, so guards need not treat it as an interruption. */
   readonly isNeedless?: true;
 }
 
@@ -113,11 +113,11 @@ export interface Approval {
   readonly within: Duration;
   /** The kinds that apply to this plan. */
   readonly kinds?: readonly ApprovalKind[];
-  /** If true, the `overtakenBy` event proves that the person has done what was asked. By default that event ends the run. */
+  /** If true, the `overtakenBy` event proves that the operator has done the requested work. By default that event ends the run. */
   readonly doneWhenOvertaken?: boolean;
-  /** If true, the `overtakenBy` event does not end the question. Only `needless` does. */
+  /** If true, the `overtakenBy` event does not withdraw the approval request. Only `needless` does. */
   readonly outlastsEvent?: boolean;
-  /** Called every 15 seconds while the question is open. A true result ends the question as the `overtakenBy` event does. */
+  /** Called every 15 seconds while the approval request is open. A true result ends the request as the `overtakenBy` event does. */
   readonly needless?: (signal: AbortSignal) => Promise<unknown>;
   /** If false, nobody is asked unless the site requires a second person for one of the `kinds`. Default true. */
   readonly needed?: boolean;

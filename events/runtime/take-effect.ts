@@ -26,8 +26,9 @@ import { builtinTypeOf } from "../shadowing.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
- * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, pauses, holds, trust, attestations, peaks,
- * acceptances and desired power. The desired power is reverted if the run that the event starts ends without an act.
+ * Applies an event's settings as soon as the event is accepted or emitted, ahead of every queue: freezes, pauses, holds, trust,
+ * attestations, peaks, acceptances and the desired power state. The desired power state is reverted if the event's run ends without an
+ * action.
  */
 export async function takeEffect(
   runtime: Pick<RuntimeContext, "clock" | "incidents" | "ledger" | "settings" | "specs" | "store">,
@@ -46,19 +47,19 @@ export async function takeEffect(
     const want = definition.intends;
     const acting = runtime.specs.some((spec) => spec.on === definition && spec.acts.length > 0);
     const { id: event, isAuto, ...orderedBy } = about;
-    // Only a person's restart overrides a power-off. The guard `ledger` refuses any other.
+    // Only a restart that an operator requests overrides a power-off. The guard `ledger` refuses any other restart.
     const keepsOff = isAuto && definition === powerCycle;
     await ledger.change(key, (now) =>
       keepsOff && now.want === "off"
         ? now
         : setDesired(now, { want, why, since, event, type: builtinTypeOf(definition), ...orderedBy }, acting),
     );
-    // Only a person undoes a person's decision to stop a recovery.
+    // Only an operator can resume a recovery that an operator has stopped.
     if (want === "on" && !isAuto) await incidents.resume(key);
   } else if (is(freezeRequested, data)) {
     const existing = about.isAuto && !about.emitted ? await settings.freeze() : undefined;
     const own = { reason: data.reason, by: about.emitted ? frozenByLightsout : about.by };
-    // A program does not take over the freeze of somebody else.
+    // If a program renews a freeze that somebody else has set, the freeze keeps its owner and reason.
     await settings.setFreeze({ ...(existing && existing.by !== own.by ? existing : own), since });
   } else if (is(freezeReleased, data)) {
     if (data.asOf === undefined || existedAt(await settings.freeze(), data.asOf)) await settings.setFreeze(undefined);
@@ -96,8 +97,9 @@ export async function takeEffect(
 }
 
 /**
- * A program that extends the hold of somebody else changes only its end. `since` is renewed too, so that an earlier release does not end
- * it. The hold of a run is replaced, because each run of a function has another name.
+ * Returns the hold to store for a program's request. If the program extends somebody else's hold, the hold keeps its owner and reason.
+ * `since` is renewed, so that an earlier release does not end the hold. A hold that a run has set is replaced, because each run of a
+ * function has a different name.
  */
 function setByProgram(hold: Hold, holds: readonly Hold[]): Hold {
   const existing = holds.find(({ name, scope }) => scope === hold.scope && name === hold.name);

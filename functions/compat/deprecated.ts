@@ -1,4 +1,4 @@
-/** Names that earlier releases offered, in terms of today's. They stay for good; Lightsout itself uses none of them. */
+/** Names that earlier releases exported, implemented with the current API. They are never removed. Lightsout itself uses none of them. */
 
 import type { Cluster } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
@@ -60,7 +60,7 @@ type Rounds = NonNullable<Parameters<typeof presentNextRounds>[2]> & {
   readonly unasked?: boolean;
 };
 
-/** Starts the next round of every open incident on which no run works. */
+/** Starts the next recovery attempt for every open incident that no run is working on. */
 export const nextRounds = (runtime: RuntimeContext, runs: Runs, { unasked, ...which }: Rounds = {}): Promise<void> =>
   presentNextRounds(runtime, runs, { ...(unasked && { withoutEvent: true }), ...which });
 
@@ -70,7 +70,7 @@ export type Precedence = PresentPrecedence | PrecedenceTable;
 /** How long a lease lasts, and how often it is renewed. `beatMs` is the old name of `heartbeatMs`. */
 export type LeaseTimes = PresentLeaseTimes | { readonly ttlMs: number; readonly beatMs: number };
 
-/** The options of a worker. `createWorker` also needs those of `BaseOptions`, which may stand here. */
+/** The options of a worker. `createWorker` also needs the options of `BaseOptions`, which can be set in the same object. */
 export interface WorkerOptions extends Omit<PresentWorkerOptions, "guards" | "leases">, Partial<BaseOptions> {
   /** Creates the guards. A list is the old form: its guards get `approved` as a `Set` of the names of guards. */
   readonly guards: PresentWorkerOptions["guards"] | readonly Guard[];
@@ -79,14 +79,17 @@ export interface WorkerOptions extends Omit<PresentWorkerOptions, "guards" | "le
   readonly keepFinishedMs?: number;
 }
 
-/** Creates a worker whose ports need nothing of it. Throws `LO_CONFIG` if a required option of `BaseOptions` is missing. */
+/**
+ * Creates a worker in one step, for ports that do not depend on the worker's base. Throws `LO_CONFIG` if a required option of `BaseOptions`
+ * is missing.
+ */
 export function createWorker(options: WorkerOptions): Worker {
   const missing = (["site", "store", "clock", "functions"] as const).filter((name) => options[name] === undefined);
   if (missing.length === 0) return createWorkerOn(createWorkerBase(options as BaseOptions), options);
   throw new LightsoutError("LO_CONFIG", `createWorker was given no ${listed(missing)}`, { hint: "Add them to its options" });
 }
 
-/** Creates the worker of a base. It is not started. */
+/** Creates a worker on a base from `createWorkerBase`, without starting it. */
 export function createWorkerOn(base: ReturnType<typeof createWorkerBase>, options: WorkerOptions): Worker {
   const { guards, keepFinishedMs, leases, ...rest } = options;
   return createPresentWorkerOn(base, {
@@ -124,7 +127,7 @@ interface OldCluster extends PublicCluster {
   room(machine: string, signal?: AbortSignal): Promise<Room>;
 }
 
-/** What `Drills` had. */
+/** The members that `Drills` had in earlier releases. */
 export interface OldDrills {
   /** @deprecated Milliseconds since the epoch, on the worker's clock. */
   now(): number;
@@ -139,7 +142,7 @@ interface OldPowers extends Powers {
   of(machine: string, why?: Parameters<Powers["of"]>[1]): OldPower;
 }
 
-/** The ports that had other names or more members. */
+/** The ports that had other names or more members in earlier releases. */
 export interface OldPorts {
   /** @deprecated Use `childRuns`. */
   readonly errands: Pick<ChildRuns, "ended" | "agreed">;
@@ -178,17 +181,17 @@ export function oldPortsOf(ports: PresentPorts, clock: Pick<Clock, "now">): OldP
   };
 }
 
-/** A function that fences did not have to list the ports for outlets, and gets them all the same. */
+/** Adds the ports that fencing needs for outlets. In earlier releases, a function that fences did not have to list them in `uses`. */
 export const withImpliedPorts = (spec: FunctionSpec): FunctionSpec =>
   spec.acts.includes("taint-out-of-service") ? { ...spec, uses: [...new Set([...spec.uses, "mains", "drills", "restrictions"])] } : spec;
 
-/** What `FakeApi` had. */
+/** The members that `FakeApi` had in earlier releases. */
 export interface OldFakeApi {
   /** @deprecated What `cluster.room` returns. Default: what follows from `load`. */
   room: (machine: string) => Room;
 }
 
-/** What `FakeNetboot` had. */
+/** The members that `FakeNetboot` had in earlier releases. */
 export interface OldFakeNetboot {
   /** @deprecated Use `answersTalos`. */
   servesConfigs: boolean;
@@ -196,7 +199,7 @@ export interface OldFakeNetboot {
   take(machine: string): boolean;
 }
 
-/** What `FakeWorld` had. */
+/** The members that `FakeWorld` had in earlier releases. */
 export interface OldFakeWorld {
   /** @deprecated Use `restrictions`; `said` is its `reasons`. */
   readonly standing: Standing & { readonly said: Map<string, string> };
@@ -206,7 +209,7 @@ export interface OldFakeWorld {
 export const withOldRoom = <Api extends { readonly load: Load }>(api: Api, nodeOf: (machine: string) => string): Api & OldFakeApi =>
   Object.assign(api, { room: (machine: string): Room => spareCapacity(api.load, nodeOf(machine)) });
 
-/** The ports of a fake world with their old names, and what else the world had. */
+/** Returns the ports of a fake world under their old names too, and the other members that `FakeWorld` had in earlier releases. */
 export function oldFakesOf<Present extends PresentPorts>(
   { api, ports, reasons }: { readonly api: OldFakeApi; readonly ports: Present; readonly reasons: Map<string, string> },
   clock: Pick<Clock, "now">,
@@ -214,7 +217,7 @@ export function oldFakesOf<Present extends PresentPorts>(
   const old = oldPortsOf(ports, clock);
   const standing = { ...old.standing, said: reasons };
   old.cluster.room = async (machine, signal) => {
-    // Fails while the API does not answer.
+    // The result is unused. The call makes `room` fail while the fake API is unreachable.
     await ports.cluster.load(signal);
     return api.room(machine);
   };

@@ -1,6 +1,7 @@
 /**
- * The first release's `takeOutOfService` returned the state of power, and the second's an object. No value is both, so a handler gets the
- * old one if it declares API version 1, or declares none and compares the result with a text, which is never true of an object.
+ * In the first release, `takeOutOfService` returned the power state as a string. Since the second, it returns an object. No value can be
+ * both, so a handler gets the string if it declares API version 1, or if it declares no version and compares the result with a string,
+ * which an object never equals.
  */
 
 import { codeOf, type FunctionSpec, type Step } from "#events";
@@ -23,7 +24,7 @@ function expectsText(source: string): boolean {
   return [call, ...names].some((value) => comparesWithText(source, value));
 }
 
-/** Uses that need no guess: the result is dropped or destructured, or one of its fields is read. */
+/** Matches calls that work with the new result: the result is dropped or destructured, or one of its fields is read. */
 const clearUse = new RegExp(String.raw`(?:[;{})]|\belse|\}\s*=)\s*${call}\s*(?=[;}]|$)|\(${call}\)\??\.(?:${fields})\b`, "gm");
 
 /** How many calls of `takeOutOfService` in this source text may expect the old result. */
@@ -35,10 +36,10 @@ export function countUnclearResults(source: string): number {
 
 const guessed = new WeakMap<FunctionSpec["handler"], string>();
 
-/** The source text of a handler that gets the old result by a guess. */
+/** Returns the source text of a handler that was guessed to expect the old result, or `undefined` for any other handler. */
 export const guessedOldResult = ({ handler }: FunctionSpec): string | undefined => guessed.get(handler);
 
-/** Notes that a handler gets the old result by a guess from this source text. */
+/** Records that a handler was guessed, from this source text, to expect the old result. */
 export const noteGuess = (handler: FunctionSpec["handler"], source: string): void => void guessed.set(handler, source);
 
 const oldSteps = new WeakSet<Step>();

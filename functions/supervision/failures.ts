@@ -8,15 +8,16 @@ const failureMs = 21 * 86_400_000;
 /** A function's failure that somebody must deal with. */
 export interface OpenFailure {
   readonly last: RunSummary;
-  /** Its last runs all failed, or it fails again and again between successes. */
+  /** The function's latest runs all failed, or it fails repeatedly between successes. */
   readonly isRepeated: boolean;
 }
 
 const hasFailed = (run: RunSummary | undefined): boolean => run?.outcome?.fault?.kind === "error";
 
 /**
- * A site's function is failing from its first failure until it succeeds, and a built-in one if its failure repeats. One that fails between
- * successes stays failing, or each relapse would be a new message.
+ * Returns the function's open failure, if any. A site's function counts as failing from its first failure until it succeeds, and a built-in
+ * function only if it fails repeatedly. A function that keeps failing between successes still counts as failing, because each new failure
+ * would otherwise send a new notification.
  */
 export function openFailure(
   { id, own }: FunctionSpec,
@@ -24,7 +25,7 @@ export function openFailure(
   pause: PauseSetting | undefined,
   now: number,
 ): OpenFailure | undefined {
-  // Whoever pauses or resumes a function has dealt with its failures.
+  // An operator who pauses or resumes a function has dealt with its earlier failures.
   const counts = ({ updatedAt }: RunSummary): boolean =>
     now - Date.parse(updatedAt) < failureMs && !pause?.isPaused && (pause?.since ?? "") <= updatedAt;
   const newestFirst = recent.get(id)?.filter(counts) ?? [];

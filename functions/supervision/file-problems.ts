@@ -1,13 +1,13 @@
 import { lightsout, type PauseSetting, type Problem } from "#events";
 import { type FileFault, isResumed } from "./records.ts";
 
-/** How long an error outside a run stays listed. No later success shows that it is fixed. */
+/** How long an error outside a run stays listed. It expires by time, because no later success can show that it is fixed. */
 const errorMs = 24 * 3_600_000;
 
 /**
- * The problem of a file of the site whose code has failed outside a run, cannot be loaded, or is disabled.
+ * Returns the problem for a site's file that has failed outside a run, cannot be loaded, or is disabled.
  *
- * @param event the type that its function listens to
+ * @param event the event type that the file's function listens to
  */
 export function fileProblem(
   name: string,

@@ -35,7 +35,7 @@ export function functionProblems(runtime: BaseContext): ProblemSource {
   return async () => {
     const [results, pauseOf, faults = {}] = await Promise.all([readResults(), pausesIn(picture), faultsRecord.inPicture(picture)]);
     const runWarnings = await runWarningsRecord.inPicture(picture);
-    // Whoever pauses, resumes or removes a function has dealt with its faults.
+    // An operator who pauses, resumes or removes a function has dealt with its earlier faults.
     const isOpen = ({ outcome, updatedAt }: RunSummary, withinMs: number): boolean =>
       clock.now() - Date.parse(updatedAt) < withinMs &&
       (outcome?.fault?.functions ?? []).every((id) => byId.has(id) && !pauseOf(id)?.isPaused && (pauseOf(id)?.since ?? "") <= updatedAt);
@@ -73,7 +73,9 @@ function ofPause({ id, on, own }: FunctionSpec, pause: PauseSetting | undefined)
   ];
 }
 
-/** One problem for the warnings about a file. They are only news, unless a built-in function has stopped running by accident. */
+/**
+ * Returns one problem for all warnings about a file. Its severity is `news`, unless the function replaces a built-in function by accident.
+ */
 function ofWarnings(spec: FunctionSpec, runWarnings: RunWarnings, pause: PauseSetting | undefined): Problem[] {
   const { file, id, replaces } = spec;
   const warnings = file === undefined ? [] : warningsOfFunction(spec, runWarnings, pause?.since);
@@ -94,10 +96,10 @@ function ofWarnings(spec: FunctionSpec, runWarnings: RunWarnings, pause: PauseSe
   ];
 }
 
-/** So many errors are quoted in the problem of several functions. */
+/** The maximum number of errors that are quoted in a problem about several functions. */
 const maxQuoted = 3;
 
-/** One problem for all failing functions, so that they cannot crowd out the machines. */
+/** Returns one problem for all failing functions, so that they cannot crowd out the problems of machines. */
 function ofFailures(failures: readonly OpenFailure[]): Problem[] {
   const newestFirst = failures.toSorted((one, other) => Date.parse(other.last.updatedAt) - Date.parse(one.last.updatedAt));
   const [first, ...others] = newestFirst;
@@ -122,7 +124,7 @@ function culpritsOf({ outcome }: RunSummary): string[] {
   return functions.length > 0 ? functions.toSorted() : [sender];
 }
 
-/** One problem for the refused runs of one cause. */
+/** Returns one problem for all runs that were refused for the same cause. */
 function ofRefusals(runs: readonly RunSummary[], specs: ReadonlyMap<string, FunctionSpec>): Problem[] {
   const last = runs.at(-1);
   const fault = last?.outcome?.fault;

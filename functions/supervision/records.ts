@@ -1,13 +1,13 @@
 import { type PauseSetting, singleRecord } from "#events";
 
-/** What has gone wrong with one of the site's files, other than a run that failed. */
+/** A fault of one of the site's files, other than a failed run. */
 export interface FileFault {
   /**
-   * `error`: its code failed outside a run. `counted`: it ended its process, and that run has failed. `not-loaded`: it is no usable
-   * function. `disabled`: it keeps ending its process, and is no longer called.
+   * `error`: the file's code failed outside a run. `counted`: the code crashed its process, and the run that was executing has failed.
+   * `not-loaded`: the file does not provide a usable function. `disabled`: the code keeps crashing its process, and is no longer called.
    */
   readonly is: "error" | "counted" | "not-loaded" | "disabled";
-  /** The digest of its code. Other code starts afresh. */
+  /** The digest of the file's code. The fault no longer applies when the code changes. */
   readonly digest: string;
   readonly reason: string;
   /** ISO 8601. */
@@ -16,7 +16,7 @@ export interface FileFault {
   readonly function?: string;
   readonly isReplacement?: true;
   readonly run?: string;
-  /** When it has ended its process, in milliseconds since the epoch. */
+  /** The times at which the file's code crashed its process, in milliseconds since the epoch. */
   readonly deaths?: readonly number[];
   /** Importing the file ends or blocks the process. */
   readonly isAtImport?: true;

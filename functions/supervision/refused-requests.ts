@@ -12,11 +12,14 @@ import {
   runOfSource,
 } from "#events";
 
-/** The requests of the site's functions that were not carried out. Nobody else would notice: `step.emit` does not wait for the outcome. */
+/**
+ * Tracks the requests of the site's functions that were not carried out. They would otherwise go unnoticed, because `step.emit` does not
+ * wait for the outcome.
+ */
 export interface RefusedRequests {
-  /** Takes each finished run, in the order in which they finished. */
+  /** Call this with each finished run, in the order in which the runs finished. */
   note(run: RunSummary): Promise<void>;
-  /** One problem for each function. `isOpen` says whether a refusal of that function still counts. */
+  /** Returns one problem for each requesting function. `isOpen` says whether a refusal of that function's request still counts. */
   problems(isOpen: (run: RunSummary, by: string) => boolean): Problem[];
 }
 
@@ -25,7 +28,10 @@ export function followRefusedRequests({ bus, site, specs, store }: BaseContext):
   /** For each requested function and key, the latest refused run of each requester. */
   const refused = new Map<string, Map<string, RunSummary>>();
 
-  /** Loops and budgets have problems of their own. A function that only reacts to the end of a run has not been asked for anything. */
+  /**
+   * Whether another run requested this run. Runs that a loop limit or a budget refused are left out, because they have their own problems.
+   * So are functions that only react to an internal event, such as the end of a run, because nothing was requested of them.
+   */
   const isRequest = ({ event, function: id, outcome }: RunSummary): boolean => {
     const spec = byId.get(id);
     if (!spec || outcome?.fault || runOfSource(site, event.source) === undefined) return false;
@@ -40,7 +46,7 @@ export function followRefusedRequests({ bus, site, specs, store }: BaseContext):
   return {
     async note(run) {
       const what = `${run.function}/${run.key}`;
-      // Somebody has done what was requested.
+      // A later run has done the requested work, so the earlier refusals no longer matter.
       if (run.outcome?.status === "ok") refused.delete(what);
       if (!isRequest(run) || !(await wasRefused(run))) return;
       const [first] = await store.log.read("journal", run.subject, { limit: 1 });

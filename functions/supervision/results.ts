@@ -1,6 +1,6 @@
 import { type EventStore, outcomeOfRun, type RunSummary, shareReadings } from "#events";
 
-/** What the finished runs say about the functions. */
+/** The results of finished runs, by function. */
 export interface Results {
   /** The latest runs by function, the newest first. Runs in which the function did nothing are left out. */
   readonly recent: ReadonlyMap<string, readonly RunSummary[]>;
@@ -16,14 +16,14 @@ interface LastFailure {
 }
 
 const perFunction = 10;
-/** How many finished runs one reading looks back at most. */
+/** The maximum number of finished runs that one call reads. */
 const maxRead = 5000;
 const pageSize = 500;
 
 /**
  * Returns a function that reads the results. Each call reads only the runs that have finished since the last call.
  *
- * @param onRun is called with each of those runs, and again if a reading fails
+ * @param onRun called with each of those runs, and called again with the same run if the read has to be repeated
  */
 export function followResults({ log }: EventStore, onRun?: (run: RunSummary) => Promise<void>): () => Promise<Results> {
   const recent = new Map<string, RunSummary[]>();
@@ -40,7 +40,7 @@ export function followResults({ log }: EventStore, onRun?: (run: RunSummary) => 
   };
   return shareReadings(async () => {
     const end = await log.position("runs");
-    // An index that was rebuilt begins at a lower position.
+    // The index was rebuilt and its positions start again, so read it from the beginning.
     if (end < after) {
       after = 0;
       recent.clear();

@@ -1,4 +1,5 @@
-// The warnings that only a run can find. These checks run beside the site's code, because values change on their way to the server.
+// Finds the warnings that show only during a run. These checks run in the same process as the site's code, because values change when they
+// are sent to the server.
 import { callerOutsideProduct, type FunctionSpec, type FunctionWarning, type HandlerChecks, type Step, warningKey } from "#events";
 import { eventWarnings } from "./declarations.ts";
 import { findJsonChange } from "./json-changes.ts";
@@ -20,7 +21,7 @@ function mistakesInResult(step: unknown, result: unknown): Mistake[] {
   return [{ text, fix: "Return only strings, finite numbers, booleans, null, lists and plain objects, such as date.toISOString()" }];
 }
 
-/** The same work, which also shows its result to `check`. */
+/** Wraps `work` so that its result is also passed to `check`. */
 function withResultCheck(work: Call, check: (result: unknown) => void): Call {
   const checked = (result: unknown): unknown => {
     check(result);
@@ -73,9 +74,9 @@ function onceEach(checks: HandlerChecks): (warning: FunctionWarning) => void {
 }
 
 /**
- * The same handler, which reports the mistakes in its steps. They change nothing about its run.
+ * Wraps a handler so that mistakes in its step calls are reported as warnings. The warnings do not affect the run.
  *
- * @param declaredAt the location of a warning that has no better one
+ * @param declaredAt the location to use for a warning that has no more precise location
  */
 export function withChecks(handler: FunctionSpec["handler"], declaredAt: string | undefined): FunctionSpec["handler"] {
   return async ({ checks, ...context }) => {

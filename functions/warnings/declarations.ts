@@ -1,4 +1,4 @@
-// The warnings that are known when a file has been imported.
+// Finds the warnings that are known as soon as a file has been imported.
 import {
   declaringCalls,
   distinctWarnings,
@@ -38,10 +38,10 @@ function mistakesInId({ id, replaces }: FunctionSpec): Mistake[] {
 }
 
 /**
- * Where a function is declared, and what is wrong there.
+ * Returns the location of a function's declaration, and the warnings about it.
  *
  * @param args the arguments of `defineFunction`
- * @param shapes what each of its options must be
+ * @param shapes the expected shape of each option
  */
 export function checkDeclaration(
   spec: FunctionSpec,

@@ -1,6 +1,6 @@
 import { describe } from "./shapes.ts";
 
-/** Keeps the search within the stack. */
+/** Limits the recursion, so that the search cannot overflow the stack. */
 const maxDepth = 200;
 
 /** A part of a value that is different after a round trip through JSON. */
@@ -17,7 +17,10 @@ function hasPlainPrototype(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** The first part of a step's result that JSON changes. A member that is `undefined` reads the same afterwards, so it does not count. */
+/**
+ * Returns the first part of a step's result that a round trip through JSON changes. A member that is `undefined` does not count, because it
+ * reads the same afterwards.
+ */
 export function findJsonChange(result: unknown): JsonChange | undefined {
   const visited = new Set<object>();
   function search(value: unknown, depth: number): JsonChange | undefined {

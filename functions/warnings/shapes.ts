@@ -1,4 +1,4 @@
-// Compares the arguments of a call with what its types promise.
+// Checks at run time that the arguments of a call match its declared types.
 import { type EventDefinition, type FunctionWarning, isDuration, isObject, nearest } from "#events";
 
 /** A warning without its location. */
@@ -6,16 +6,16 @@ export type Mistake = Omit<FunctionWarning, "at">;
 
 export const located = (mistake: Mistake, at: string | undefined): FunctionWarning => ({ ...(at && { at }), ...mistake });
 
-/** Returns what is wrong with a value. `name` is the argument or option that has it. */
+/** Returns the mistakes in a value. `name` is the name of the argument or option that holds the value. */
 export type Shape = (value: unknown, name: string) => Mistake[];
 
 /** A shape for each member of a type, so that a new option does not compile without one. */
 export type ShapesOf<Options> = Readonly<Record<keyof Options, Shape>>;
 
-/** A longer text is not quoted, because a secret that was cut off could not be masked. */
+/** Longer strings are not quoted at all, because a truncated secret could not be masked. */
 const longestQuote = 60;
 
-/** A value as a warning quotes it. */
+/** Describes a value for the text of a warning. */
 export function describe(value: unknown): string {
   if (typeof value === "string") return value.length > longestQuote ? "a long string" : JSON.stringify(value);
   if (typeof value === "function") return "a function";
@@ -71,7 +71,7 @@ export const recordOf =
   (value, name) =>
     isObject(value) ? Object.entries(value).flatMap(([key, one]) => item(one, `${name}.${key}`)) : object(value, name);
 
-/** Names from other workflow engines, which are too far from ours for `nearest`. */
+/** Option names from other workflow engines, mapped to ours. They are spelled too differently for `nearest` to find. */
 const synonyms: ReadonlyMap<string, readonly string[]> = new Map([
   ["retries", ["attempts"]],
   ["timeout", ["within"]],
@@ -81,7 +81,7 @@ const synonyms: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * An object with these members.
+ * Returns the shape of an object with these members.
  *
  * @param mayHaveMore the object may keep its own state, so only a name that is close to a known one is a mistake
  */
@@ -104,7 +104,7 @@ export const options =
 /** The parameters of a call by name, in order. */
 export type Signature = Readonly<Record<string, Shape>>;
 
-/** What is wrong with the arguments of a call. */
+/** Returns the mistakes in the arguments of a call. */
 export function mistakesInCall(call: string, signature: Signature, args: readonly unknown[]): Mistake[] {
   const names = Object.keys(signature);
   const mistakes = Object.entries(signature).flatMap(([name, parameter], index) => parameter(args[index], name));

@@ -57,10 +57,10 @@ const mark = choiceOf<Obligation["kind"]>({
 
 const intent = oneOf("on", "off");
 
-/** The options of `defineFunction`, where the compiler checks that none is missing. */
+/** The shapes of the options of `defineFunction`. The compiler checks in `defineFunction` that no option is missing here. */
 export const functionOptions = {
   id: text,
-  // `defineFunction` throws if one of these two has a wrong value.
+  // These two need no warning, because `defineFunction` throws if either has a wrong value.
   apiVersion: anything,
   revision: anything,
   replaces: optional(flag),

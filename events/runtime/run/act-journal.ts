@@ -31,11 +31,14 @@ function outcomesSinceDecision(context: RunContext, step: string): ReturnType<ty
 export const attemptsOf = (context: RunContext, step: string): number =>
   outcomesSinceDecision(context, step).filter(({ sent }) => sent !== false).length;
 
-/** Whether the act has had an attempt, also before a person's decision. */
+/** Whether the action has been attempted, including attempts before an operator's decision. */
 export const wasAttempted = (context: RunContext, step: string): boolean =>
   outcomesOf(replayable(context.journal.entries), step).some(({ sent }) => sent !== false);
 
-/** For how long the act has repeatedly been too late to be sent, or refused for now. Time in which a guard held it back does not count. */
+/**
+ * How long the action's attempts have not counted, because they were too late to be sent or were refused temporarily. Time in which a guard
+ * blocked the action is left out.
+ */
 export function uncountedMs(context: RunContext, step: string): number {
   const entries = replayable(context.journal.entries);
   const from = entries.findLastIndex(
@@ -84,9 +87,9 @@ export async function positionWithRetry(context: RunContext): Promise<number> {
 }
 
 /**
- * Parks the run, asks a person what became of the act, and lists the commands that undo it.
+ * Parks the run until an operator reports whether the action happened, and lists the commands that undo the action.
  *
- * @param first the commands that come before those that remove its marks
+ * @param first the commands to list before the commands that remove the run's marks
  */
 export async function park(context: RunContext, step: string, reason: string, first: readonly string[] = []): Promise<never> {
   const position = await positionWithRetry(context);
@@ -95,7 +98,10 @@ export async function park(context: RunContext, step: string, reason: string, fi
   throw new RunEnd({ kind: "parked" });
 }
 
-/** Sleeps and ignores wake-ups and cancellations, because an intent still lacks its outcome. Ends early only if the run is lost or the worker stops at once. */
+/**
+ * Sleeps and ignores wake-ups and cancellations, because an intent still lacks its outcome. Ends early only if another worker owns the run
+ * or this worker stops immediately.
+ */
 export async function sleepUninterrupted(context: RunContext, ms: number): Promise<void> {
   const { clock } = context.runtime;
   await clock.sleep(ms, context.control.signal).catch(() => undefined);

@@ -20,11 +20,11 @@ type Outcome = Extract<Fact, { is: "outcome" }>;
 
 /** If an act waits longer than this for a slot, the machine is observed and the guards are asked again. */
 const judgedForMs = 5000;
-/** The shortest pause after an act was too late to be sent, or was refused for now. Retrying sooner has crashed BMCs. */
+/** The shortest pause after an action was too late to be sent, or was refused temporarily. Retrying sooner has crashed BMCs. */
 const againMs = 5000;
-/** The pause after a refusal grows with its age, up to this. */
+/** The pause after a temporary refusal grows the longer the refusals last, up to this limit. */
 const longestPauseMs = 60_000;
-/** If an act is still too late after this long, a person is asked. */
+/** If an action still misses its gate deadline after this long, the run is parked, or skips the action if it is optional. */
 const lateForMs = 15 * 60_000;
 
 /**
@@ -42,7 +42,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
   for (;;) {
     const last = latest(context, step, "outcome");
     if (last?.result === "done" || last?.result === "already") return recorded(context, last);
-    // The order that takes over answers what a person would be asked.
+    // An urgent request is taking the machine over, so end the run now. Parking it to ask an operator would be pointless.
     if (context.control.isUrgent) context.control.boundary();
     const tried = attemptsOf(context, step);
     if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
@@ -108,7 +108,8 @@ async function applyDecision(context: RunContext, step: string): Promise<void> {
   if (word?.is !== "word") return;
   if (word.word === "abandon") throw new RunEnd({ kind: "finish", status: "cancelled", reason: `abandoned by ${word.who}` });
   const is = word.word === "happened" ? "done" : "not-done";
-  // Attempts are numbered through the whole journal, and the decision is not about one from before an interruption.
+  // Attempts are numbered across the whole journal. Use 0 if the step has no outcome since the last interruption, so that the decision does
+  // not apply to an attempt from before the interruption.
   const attempt = latest(context, step, "outcome") ? outcomesOf(context.journal.entries, step).length : 0;
   await outcome(context, { step, attempt }, { is, seen: `${word.who} says: ${word.word}` }, is === "done");
 }
@@ -134,8 +135,8 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   if (before.is === "done") {
     const position = await positionWithRetry(context);
     const attempts = outcomesOf(context.journal.entries, step).length;
-    // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. A needless act
-    // has not happened: `done` would note a restart in the ledger, which fulfils other orders.
+    // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. An action that is no
+    // longer needed must be recorded as `already`: `done` would record a restart in the ledger, which fulfils other restart requests.
     const result = !wasAttempted(context, step) || before.isNeedless ? "already" : "done";
     const { code, seen } = before;
     await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen, ...(code && { code }), position });
@@ -225,8 +226,8 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
 }
 
 /**
- * Reads the machine's state before the act until it is clear. If it is not clear after one settle time, a person is asked, except for
- * `patient` acts, which wait longer. Returns `undefined` if the run can continue without the act.
+ * Reads the machine's state before the action until the state is known. If it is still unknown after one settle time, the run is parked,
+ * except for `patient` actions, which wait longer. Returns `undefined` if the run can continue without the action.
  */
 async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
   const { clock } = context.runtime;
@@ -262,7 +263,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   }
 }
 
-/** Records once what the run waits for. This time does not count as working time. */
+/** Journals the reason for the wait, once. The wait does not count as working time. */
 async function noteWait(context: RunContext, step: string, reason: string, outage?: true): Promise<void> {
   const last = context.journal.entries.at(-1);
   if (last?.is === "waiting" && last.step === step && last.outage === outage) return;

@@ -24,10 +24,10 @@ const planDigest = (plan: Json): string => createHash("sha256").update(canonical
 
 /** Recorded instead of a person if nobody answered in time. */
 export const noAnswer = "nobody: no answer in time";
-/** Recorded instead of a person if an event has made the question pointless. If the question arises again, it is asked again. */
+/** Recorded instead of a person if an event has made the approval request pointless. If approval is needed again, a new request is made. */
 export const overtaken = "nobody: the question no longer matters";
 
-/** Whether a person has answered, as opposed to a question that has ended by itself. */
+/** Whether a person decided the approval request, as opposed to a request that timed out or was withdrawn. */
 export const isDecidedByPerson = ({ who }: { readonly who: string }): boolean => who !== noAnswer && who !== overtaken;
 
 /** Why an approval request did not end in approval. */
@@ -53,9 +53,9 @@ interface Question {
 }
 
 /**
- * Returns who is asked, and whose approval does not count: that of the person who ordered the run, if the site requires a second person. An
- * event that a run emits names the person who ordered that run, so the rule also covers every run that follows from the order. Returns
- * `undefined` if nobody is asked.
+ * Returns who is asked for approval, and whose approval does not count: the requester's, if the site requires a second person. An event
+ * that a run emits names the requester of that run, so the rule also covers every run that follows from the request. Returns `undefined` if
+ * nobody is asked.
  */
 export function whomToAsk(
   { approvals, approvers }: Pick<RuntimeContext, "approvals" | "approvers">,
@@ -67,8 +67,8 @@ export function whomToAsk(
 }
 
 /**
- * Implements `step.approve`: asks once, waits, and returns who agreed. Throws `DeniedError` on refusal or timeout, and `RefusedError` if
- * the question no longer matters.
+ * Implements `step.approve`: requests approval once, waits, and returns who approved. Throws `DeniedError` if the request is declined or
+ * times out, and `RefusedError` if it is withdrawn.
  */
 export async function approveStep(
   memory: StepMemory,
@@ -114,8 +114,8 @@ type Decided = Extract<Fact, { is: "decided" }>;
 type Answer = { readonly approve: boolean; readonly note?: string | undefined; readonly unprompted?: boolean | undefined };
 
 /**
- * Asks a person and waits for the decision, or for an event that makes the question pointless. A decision counts only if it names the same
- * run, step, nonce and plan digest as the question.
+ * Requests approval and waits for the decision, or for an event that makes the request pointless. A decision counts only if it names the
+ * same run, step, nonce and plan digest as the request.
  */
 export async function decide(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { journal, runtime } = context;
@@ -126,7 +126,7 @@ export async function decide(context: RunContext, step: string, question: Questi
   );
   if (before?.is === "decided" && before.who !== overtaken) return before;
 
-  // If the rule about who may approve has changed, the question is asked again.
+  // If the rule about who may approve has changed, a new approval request is made.
   const isOpen = before?.is === "asked" && before.except === question.except;
   const asked = isOpen ? before : await ask(context, step, digest, question);
   const { nonce, plan, from, until } = asked;
@@ -148,8 +148,9 @@ export async function decide(context: RunContext, step: string, question: Questi
 }
 
 /**
- * Nobody knows who has merged what Lightsout proposes, or who is behind a program or an unlisted sign-on. So whoever agrees first has
- * ordered it, and somebody else must approve.
+ * Requests approval from two people, for a run whose requester is unknown. Lightsout cannot tell who merged a change that it proposes to
+ * roll out, or who is behind a program or an unlisted single sign-on user. So the first approver counts as the requester, and somebody else
+ * must also approve.
  */
 async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { ask, from } = question;
@@ -180,7 +181,10 @@ async function ask(context: RunContext, step: string, digest: string, question: 
   return asked;
 }
 
-/** Returns the first decision on exactly this question. No answer by the deadline is a refusal, and every worker ignores later answers. */
+/**
+ * Waits for the first decision on exactly this approval request. A request without an answer by its deadline is denied, and every worker
+ * ignores later answers.
+ */
 async function answer(context: RunContext, asked: Asked, { backsOff, needless, outlastsEvent, withinMs }: Question): Promise<Decided> {
   const { bus, clock, store } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
@@ -190,16 +194,16 @@ async function answer(context: RunContext, asked: Asked, { backsOff, needless, o
   const end = clock.mono() + Math.min(Math.max(0, until + jumpMs() - clock.now()), withinMs);
   const requests = await retryStore(context, () => bus.since(approvalRequested, context.name.run, asked.position));
   const request = requests.find(({ event }) => event.data.nonce === nonce);
-  // The store dates both the question and the answer, so no worker's clock decides whether an answer was in time.
+  // The store timestamps both the request and the answer, so no worker's clock decides whether an answer was in time.
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs + Math.max(0, jumpMs());
-  // The person who ordered the run may refuse but not approve. An approval without a name does not count, because it may be theirs.
+  // The requester may decline but not approve. An approval without a name does not count, because it may be the requester's.
   const mayDecide = (event: CloudEvent<Answer>) =>
     !event.data.approve ||
     except === undefined ||
     (orderedBy(event) !== undefined && orderedBy(event) !== except && !isUnlisted(orderedBy(event)));
   for (;;) {
-    const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
-    if (mine) return decisionIn(mine.event, asked);
+    const decision = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
+    if (decision) return decisionIn(decision.event, asked);
     await endIfNeedless(context);
     const looked = needless && (await probeOnce(context, needless, needlessMs, { isPartOfWait: true }));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
@@ -211,13 +215,13 @@ async function answer(context: RunContext, asked: Asked, { backsOff, needless, o
   }
 }
 
-/** A no to this question that no worker has recorded, because none had the run when it came. */
+/** Returns a decision to decline this approval request that is not in the journal, because no worker had the run when it arrived. */
 export async function unrecordedRefusal(context: RunContext, asked: Asked): Promise<Decided | undefined> {
-  const no = (await answersTo(context, asked)).find(({ event }) => !event.data.approve);
-  return no && decisionIn(no.event, asked);
+  const declined = (await answersTo(context, asked)).find(({ event }) => !event.data.approve);
+  return declined && decisionIn(declined.event, asked);
 }
 
-/** The answers to exactly this question, in their order. */
+/** The answers to exactly this approval request, oldest first. */
 async function answersTo(context: RunContext, { digest, nonce, position, step }: Asked): Promise<StoredEvent<Answer>[]> {
   const answers = await retryStore(context, () => context.runtime.bus.since(approvalDecided, context.name.run, position));
   return answers.filter(({ event: { data } }) => data.step === step && data.nonce === nonce && data.digest === digest);

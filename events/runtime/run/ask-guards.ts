@@ -16,11 +16,11 @@ import { askToRepeat, repeatOf } from "./repeats.ts";
 import { endIfNeedless } from "./restarted.ts";
 import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
-/** A guard's question is asked in a step whose name is this prefix and the guard's name. */
+/** A guard's approval request is made in a step whose name is this prefix and the guard's name. */
 const asks = "ask: ";
 /** How soon a held-back act asks the guards again if nothing wakes it. The interval grows with the wait. */
 const recheckMs = 15_000;
-/** How long a person has to answer a guard's question. */
+/** How long an operator has to answer a guard's approval request. */
 const askMs = 24 * 3_600_000;
 
 /** For acts that are only planned or shown: replaces reserving guards by their previews, and leaves out those without a preview. */
@@ -30,13 +30,16 @@ export const previews = (guards: readonly Guard[]): readonly Guard[] =>
     return guard.preview ? [{ name: guard.name, check: guard.preview, ...(guard.concerns && { concerns: guard.concerns }) }] : [];
   });
 
-/** The text that represents a person's approval of one thing, for the guard that asked about it. */
+/** The key under which an operator's approval of one item is stored, for the guard that asked about the item. */
 const agreedTo = (guard: string, thing: string): string => `${guard}: ${thing}`;
 
-/** An interrupted run only brings its machine back. A guard does not ask about that again because this revision words it differently. */
+/**
+ * Stands for every item of a guard. An interrupted run only brings its machine back, so a guard that was approved before must not ask again
+ * just because this revision words its request differently.
+ */
 const anyWording = "*";
 
-/** Turns a guard's question into `allow` if a person has approved, in this run, everything that the question is about. */
+/** Turns a guard's `ask` into `allow` if an operator has already approved, in this run, every item that the guard asks about. */
 function settled(verdict: Verdict, approved: ReadonlyMap<string, number>): Verdict {
   const { about, guard, reason, says } = verdict;
   const isAgreed = (thing: string) => approved.has(agreedTo(guard, thing));
@@ -57,7 +60,7 @@ export function verdictOfError(guard: string, error: unknown): Verdict {
 /**
  * Asks every guard. If a guard throws, its verdict is that of `verdictOfError`.
  *
- * @param leftBehind aborts if the run has ended without the verdicts. Nothing stays reserved for it then
+ * @param leftBehind aborts if the run has ended without waiting for the verdicts. The new reservations are then released
  */
 export async function askGuards(guards: readonly Guard[], intent: ActIntent, leftBehind?: AbortSignal): Promise<Verdict[]> {
   const verdicts: Verdict[] = [];
@@ -108,8 +111,8 @@ export async function judge(
   const guards = repeat ? previews(runtime.guards) : runtime.guards;
   const intent = intentOf(context, step, act, observed);
   const verdicts = await unlessEnded(context, async (leftBehind) => {
-    const never = await laterRefusals(runtime.guards, intent);
-    return never.length > 0 ? never : askGuards(guards, intent, leftBehind);
+    const refusals = await laterRefusals(runtime.guards, intent);
+    return refusals.length > 0 ? refusals : askGuards(guards, intent, leftBehind);
   });
   // A run that takes the machine over changes the ledger first, which can make the guards object. If this run was ended for that reason
   // meanwhile, the end takes priority over the verdicts.
@@ -136,7 +139,7 @@ export async function judge(
       because: held.reason,
       ...(held.about && { about: held.about }),
     };
-    // An approval of the cordon covers the acts after it, so the question says what the whole run does.
+    // An approval of the cordon covers the actions after it, so the approval request says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
@@ -157,14 +160,15 @@ export async function judge(
   return undefined;
 }
 
-/** The test that withdraws a guard's open question; `undefined` if only an answer ends it. */
+/** Returns the test that withdraws a guard's open approval request, or `undefined` if only an answer or a timeout ends the request. */
 function withdrawalOf(
   guards: readonly Guard[],
   asker: string,
   intent: ActIntent,
 ): Pick<BuiltinApproval, "needless" | "backsOff"> | undefined {
   const tests = guards.flatMap((guard) => guard.interrupts?.(intent) ?? []);
-  // A guard that asks is checked as rarely as one that waits. A machine that starts must be noticed at once.
+  // A guard's own check may back off, as it does while the guard says `wait`. An `interrupts` test must not, because a machine that starts
+  // must be noticed immediately.
   const backsOff = tests.length === 0;
   const own = guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === asker);
   if (own) tests.push(async () => !["ask", "wait"].includes((await own.check(intent)).says));
@@ -177,8 +181,8 @@ function withdrawalOf(
 }
 
 /**
- * Asks before the first act whether a guard would refuse a later one, so that a machine is not taken out of service for something that
- * cannot be done to it. A guard that would only wait or ask does not count, because it may allow the act by then.
+ * Checks before the first action whether a guard would refuse a later action, so that a machine is not taken out of service for work that
+ * cannot be done. A guard that would only wait or ask does not count, because it may allow the action by then.
  */
 export async function laterRefusals(guards: readonly Guard[], intent: ActIntent): Promise<Verdict[]> {
   if (!intent.first) return [];
@@ -209,7 +213,7 @@ export async function stillAllowed(
   return worst(verdicts) ? undefined : verdicts;
 }
 
-/** Builds the question to the guards about an act of this run. */
+/** Builds the `ActIntent` that the guards check for an action of this run. */
 export function intentOf(context: RunContext, step: string, act: Pick<Act, "machine" | "verb">, observed: Observation): ActIntent {
   const entries = sinceBeginning(context.journal.entries);
   return {
@@ -228,7 +232,9 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
   };
 }
 
-/** What a plan says about the questions of guards: `about` and `because` if a guard asked, `settles` if the function did. */
+/**
+ * The fields of an approved plan that concern guards: `about` and `because` if a guard asked for approval, `settles` if the function did.
+ */
 interface AskedPlan {
   readonly about?: readonly string[];
   readonly because?: string;
@@ -236,7 +242,7 @@ interface AskedPlan {
   readonly settles?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** What people have approved in this run, in the format of `agreedTo`, and when. */
+/** Returns the items that operators have approved in this run, in the format of `agreedTo`, with the time of each approval. */
 function approvedIn(entries: readonly Entry[], isInterrupted: boolean): Approved {
   const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
   const agreements = approvals(entries).flatMap((entry) => {
@@ -251,7 +257,7 @@ function approvedIn(entries: readonly Entry[], isInterrupted: boolean): Approved
   return new Approved(agreements, guards);
 }
 
-/** A guard refused the act. With `quarantine`, the machine is left alone until a person releases it. */
+/** A guard refused the action. With `quarantine`, the machine is quarantined until an operator releases it. */
 class GuardRefusal extends RefusedError {
   readonly quarantine: boolean;
   constructor(message: string, quarantine: boolean) {

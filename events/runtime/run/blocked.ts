@@ -8,7 +8,7 @@ import { pauseOf, retryStore } from "./waits.ts";
 export const resumedStep = "wait until the function is resumed";
 const recheckMs = 15_000;
 
-/** What blocked a run when it was started. */
+/** Returns the reason why a run was blocked when it started, if it was. */
 export const blockedIn = ([started]: readonly Entry[]): Blocked | undefined => (started?.is === "started" ? started.blocked : undefined);
 
 /** Refuses a blocked run, or waits until its function is resumed. The run holds no machine meanwhile. */

@@ -1,4 +1,4 @@
-// Returns a machine to service if a site's function is cancelled, or its restart becomes needless, after the cordon.
+// Returns a machine to service if a site's function is cancelled after the cordon, or if its restart is no longer needed by then.
 import { functionsIn } from "../../chain.ts";
 import { explain } from "../../errors.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
@@ -26,12 +26,12 @@ const pauseMs = 10_000;
 /** The end of a run whose restart is not needed. */
 export const needless = (reason: string): Finish => ({ kind: "finish", status: "ok", code: "needless", reason, isCalledOff: true });
 
-/** Like `needless`, if nothing has restarted the machine, because the reason has gone by itself. */
+/** Like `needless`, for the case that nothing has restarted the machine and the reason for the restart has gone by itself. */
 export const reasonGone = (why: string): Finish => ({ ...needless(`no restart was needed, because ${why}`), isSkipped: true });
 
 export const alertResolved: Finish = reasonGone("the alert was resolved");
 
-/** Whether a freeze or a hold forbids changes to the run's machine, or may forbid them. */
+/** Whether a freeze or a hold forbids changes to the run's machine. Also true if that cannot be checked. */
 export async function isLeftAlone({ event, name, runtime, spec }: RunContext): Promise<boolean> {
   const intent: ActIntent = {
     run: name.run,
@@ -59,7 +59,7 @@ export function recordedEnd(entries: readonly Entry[]): Finish | undefined {
 export async function backInService(context: RunContext, end: Finish): Promise<Finish> {
   const { entries } = context.journal;
   if (!isCalledOff(context, end) || ownMarks(entries).length === 0 || !isUndoable(entries)) return end;
-  // A cordon that an earlier run has left has a reason of its own.
+  // An inherited cordon stays, because the earlier run left it for a different reason.
   const mayUncordon = !inheritedMarks(entries).includes("cordon") && !(await isLeftAlone(context));
   if (mayUncordon && (await uncordon(context, end))) return end;
   // A successful run that leaves a mark would quarantine its machine. A cancelled run only has the mark reported.
@@ -68,13 +68,13 @@ export async function backInService(context: RunContext, end: Finish): Promise<F
 
 function isCalledOff({ event, journal, runtime, spec }: RunContext, end: Finish): boolean {
   if (end.isCalledOff) return true;
-  // Whoever abandons a parked run is told that the machine stays as it is.
+  // An operator who abandons a parked run is told that the machine stays as it is, so the cordon stays too.
   if (end.status !== "cancelled" || journal.entries.some((entry) => entry.is === "word" && entry.word === "abandon")) return false;
   const causes = [...functionsIn(event), spec.id];
   return runtime.specs.some((one) => isAdded(one) && causes.includes(one.id));
 }
 
-/** Returns whether the cordon is gone. It gives up after a few minutes, because the run keeps its machine meanwhile. */
+/** Removes the cordon, and returns whether that succeeded. Gives up after a few minutes, because the run holds its machine meanwhile. */
 async function uncordon(context: RunContext, end: Finish): Promise<boolean> {
   const { control, journal, name, runtime } = context;
   const cluster = runtime.ports.cluster as Uncordoning | undefined;

@@ -34,7 +34,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
     const { holder } = taken;
     const { entries } = await retryStore(context, () => readJournal(runtime.store, holder.subject));
     if (entries.length === 0 || isFinished(entries)) {
-      // The holder's worker may have died before it updated the ledger, so what the holder left is recorded before its claim is passed on.
+      // The holder's worker may have died before it updated the ledger, so record the holder's leftovers before its claim is passed on.
       await retryStore(context, () => recordLeftovers(runtime, { ...holder, key: machine }, machine, entries));
       await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
@@ -60,7 +60,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
 
 const contenderOf = ({ event, journal, spec }: RunContext): Contender => ({ function: spec.id, event, entries: journal.entries });
 
-/** Whether an order takes the power away whatever state the machine is in: it is a hard one, or a battery runs out. */
+/** Whether a request powers the machine off in any state: it has `hard` set, or a battery is running out. */
 export const isUrgent = (event: CloudEvent<unknown>): boolean =>
   (isEventOf(batteryOffRequested, event) && event.lschain === undefined) ||
   ((isEventOf(powerOffRequested, event) || isEventOf(powerCycle, event)) && (event.data as { hard?: boolean }).hard === true);
@@ -73,8 +73,8 @@ async function supersede(context: RunContext, { run }: Claim, by: Claim, urgent 
 }
 
 /**
- * Whether the holder is a later, opposite order that would have taken the machine from this run. If this run kept waiting, it could be
- * carried out hours later, when somebody cancels that order.
+ * Whether the holder carries out a later, opposite power request that would have taken the machine over from this run. If this run kept
+ * waiting, it could be carried out hours later, when somebody cancels that request.
  */
 function isOverruled(context: RunContext, holder: Claim, entries: readonly Entry[]): boolean {
   const { position, runtime, spec } = context;
@@ -115,7 +115,9 @@ export function givesWay(
   return started?.is === "started" && precedence(by, { function: holder.function, event: started.event, entries });
 }
 
-/** Reads and journals the data that the function needs from the time of its order. After the wait for the machine it would be too late. */
+/**
+ * Reads and journals the data that the function needs from the time of its request. After the wait for the machine it would be too late.
+ */
 async function recordNotes(context: RunContext, machine: string): Promise<void> {
   const { journal, runtime, spec } = context;
   const { notes } = spec;
@@ -125,10 +127,13 @@ async function recordNotes(context: RunContext, machine: string): Promise<void> 
   await journal.append({ is: "done", step: notes.step, result });
 }
 
-/** Inherits the marks that the last run left on this machine, and waits until its act with an unknown outcome must have taken effect. */
+/**
+ * Inherits the marks that the previous run left on this machine. If an action of that run has an unknown outcome, waits until the action
+ * must have taken effect.
+ */
 async function inheritLeftovers(context: RunContext, machine: string): Promise<void> {
   const { runtime, journal, name } = context;
-  // `turn` already names a resumed run, so nothing is written for it: the run has to reach its outcome even on a full disk.
+  // If the run was resumed, `turn` already names it and nothing is written. The run has to reach its outcome even on a full disk.
   const turn = () => runtime.ledger.change(machine, (now) => (now.turn === name.run ? now : { ...now, turn: name.run }));
   const { left, unsettled } = await retryStore(context, turn);
   if (left && left.run !== name.run) {

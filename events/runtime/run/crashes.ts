@@ -1,7 +1,7 @@
 // Counts the crashes of Lightsout during which a run was executing, so that a run that causes them is not replayed for ever.
 //
-// A journal does not show whether its run is in a probe or between two, or waits for a slot. So from a crash until its next progress, a run
-// also records that it is executing. No other run pays for that write.
+// A journal does not show whether its run is in a probe, between two probes, or waiting for a slot. So from a crash until it next makes
+// progress, a run also records whether it is executing. Runs that have seen no crash do not make that extra write.
 import { explain } from "../../errors.ts";
 import type { Entry } from "../../journal.ts";
 import { isReleased } from "../../journal-queries.ts";
@@ -11,11 +11,11 @@ import type { RunContext } from "../context.ts";
 /** A run parks after this many crashes in a row. */
 export const maxCrashes = 3;
 
-/** For each run that is executing after a crash: the id of the newest entry of its journal when it began to. */
+/** For each run that is executing after a crash: the id of the newest journal entry at the time when the run began executing. */
 const executing = machineRecord<{ readonly after: string }>("seen", "executing.", { isHeartbeat: true });
 
 const isBookkeeping = ({ is }: Entry): boolean => is === "fenced" || is === "released" || is === "judged";
-/** After an intent, the run waits for the effect of its act. */
+/** An intent counts as a wait, because the run then waits for the effect of its action. */
 const isWait = ({ is }: Entry): boolean => ["waiting", "asked", "parked", "intent", "resumed"].includes(is);
 
 function lastWait(entries: readonly Entry[]): Entry | undefined {
@@ -46,16 +46,16 @@ export function countedCrashes(entries: readonly Entry[]): number | undefined {
 }
 
 /**
- * The count for the entry with which a worker takes a run over.
+ * Returns the crash count for the `fenced` entry with which a worker takes a run over.
  *
- * @param isOwn the worker gave the run up itself, so nothing has crashed
+ * @param isOwn this worker gave the run up itself, so nothing has crashed
  */
 export async function crashesAtTakeover({ journal: { entries }, name, runtime }: RunContext, isOwn: boolean): Promise<number | undefined> {
   if (isReleased(entries)) return undefined;
   const counted = countedCrashes(entries);
   if (isOwn) return counted;
   if (counted === undefined) return lastWait(entries) ? 0 : 1;
-  // The crash came before the run could park.
+  // The run had already reached the limit, but Lightsout crashed again before the run could be parked.
   if (counted >= maxCrashes) return counted;
   const record = await executing.get(runtime.store, name.run);
   const at = entries.findIndex(({ id }) => id === record?.after);

@@ -3,10 +3,10 @@ import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
 import { withinTime } from "./waits.ts";
 
-/** How long the end of a run waits for the answers of its machine. */
+/** How long a failed run waits for the diagnosis of its machine. */
 const explainMs = 20_000;
 
-/** Adds to the reason of a failed run why its machine does not serve, if the run has restarted it or was to bring it back. */
+/** Adds to a failed run's reason why its machine is not in service, if the run has restarted the machine or was meant to bring it back. */
 export async function withDiagnosis(context: RunContext, end: End): Promise<End> {
   const { journal, name, runtime, spec } = context;
   const [machine, { explainOutage }] = [machineOf(spec, name.key), runtime];

@@ -9,13 +9,13 @@ import { takeEffect } from "../take-effect.ts";
 import { changedAt } from "./reason.ts";
 import { retryStore } from "./waits.ts";
 
-/** No retry stores an event that is invalid, or too large for the store. */
+/** The error codes that are not retried: the event is invalid, or too large for the store. */
 const finalForEvents = ["LO_EVENT_INVALID", "LO_STORE_TOO_BIG"];
 
 /**
  * Publishes the event of a step. Repeating this after a crash starts no second run.
  *
- * @param how.isAuto the event is no person's order, even if the run's own event is
+ * @param how.isAuto the event does not count as an operator's request, even if the run's own event does
  * @param how.takesEffect false leaves the desired power and the settings as they are
  */
 export async function emitEvent(
@@ -36,7 +36,8 @@ export async function emitEvent(
     ...(isAuto && { lsauto: true as const }),
     ...(changed !== undefined && { lschanged: new Date(changed).toISOString() }),
   };
-  // The order's run may have ended since the crash, and then nothing would settle a desired power that is set again.
+  // If the event was sent before a crash, its run may have ended since. Do not set the desired power state again, because no run would
+  // confirm or revert it.
   const sent = event.intends ? await retryStore(context, () => runtime.bus.since(event, key, position)) : [];
   if (sent.some((item) => item.event.id === id)) return { id, source };
   if (takesEffect) {

@@ -28,8 +28,8 @@ export async function requestedEnd(context: RunContext): Promise<End | undefined
 }
 
 /**
- * Whether the run has taken its machine down, and so must bring it back. A system that is only installed beside the running one has taken
- * nothing down yet.
+ * Whether the run has taken its machine down, and so must bring it back. An upgrade that is installed but not yet booted has not taken the
+ * machine down.
  */
 function mustBringBack(entries: readonly Entry[]): boolean {
   const isPending = openObligations(entries).some(({ kind }) => kind === "pending-upgrade");

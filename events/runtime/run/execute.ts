@@ -34,7 +34,10 @@ import { handlerChecks } from "./warnings.ts";
 
 const unwritten = "cannot save the run's result";
 
-/** The state of a run after an execution: finished, parked until a person decides, given up, or taken by another worker before this one began. */
+/**
+ * The state of a run after an execution: finished, parked until an operator decides, given up, or taken by another worker before this
+ * worker began.
+ */
 export type RunLeft = "finished" | "parked" | "let-go" | "taken";
 
 /** Executes a run that this worker owns until the run finishes, is parked or is given up. Never throws. */
@@ -50,7 +53,7 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
     if (end.kind === "stopped") await release(context);
     if (end.kind !== "finish") return "let-go";
     if (!isFinished(journal.entries)) {
-      // The position separates what people ordered before the machine was back from what they ordered after it.
+      // The position separates the requests that were made before the machine was back from those that were made after.
       const switches = isBuiltinThat(isRecovery, context.spec.on) || hasActed(journal.entries, "power-on");
       const position = switches && { position: await persist(context, unwritten, () => runtime.bus.position()) };
       await journal.append({
@@ -88,7 +91,7 @@ async function work(context: RunContext): Promise<End> {
     if (afterCrashes) return afterCrashes;
     if (isInterrupted) {
       await settleIntents(context);
-      // A run that has done nothing may be waiting for its machine, and need not have it to begin anew.
+      // A run that has not acted may still be waiting for its machine, and does not need the claim to restart.
       const end = await runSteps(context, goOn, hasActed(journal.entries));
       if (end.kind !== "anew") return end;
     }
@@ -98,7 +101,7 @@ async function work(context: RunContext): Promise<End> {
   }
 }
 
-/** Parks or ends a run that may be what makes Lightsout crash, without calling its function. */
+/** Parks or ends a run that may be causing Lightsout to crash, without calling its function. */
 async function endAfterCrashes(context: RunContext): Promise<End | undefined> {
   const { control, journal } = context;
   if ((countedCrashes(journal.entries) ?? 0) >= maxCrashes)
@@ -109,7 +112,7 @@ async function endAfterCrashes(context: RunContext): Promise<End | undefined> {
   return last.word === "abandon" ? { kind: "finish", status: "cancelled", reason: `abandoned by ${last.who}` } : undefined;
 }
 
-/** The steps of a run, and the end that they come to. */
+/** Executes the steps of a run, and returns how the run ends. */
 type Steps = (context: RunContext, step: Step, memory: StepMemory) => Promise<End>;
 
 async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean): Promise<End> {
@@ -132,7 +135,7 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
 
 const callHandler: Steps = async (context, step, memory) => {
   const { control, runtime, spec } = context;
-  // A copy, because the guards decide by the envelope.
+  // The handler gets a copy of the event, because the guards decide by the envelope of the original.
   const event = unsealedEvent(runtime.secrets, context.event);
   const checks = spec.declaration && { checks: handlerChecks(memory) };
   const summary = await spec.handler({ event, step, ports: watchedPorts(context), ...checks } as unknown as HandlerContext);
@@ -154,7 +157,10 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   return memory.over ? endOfError(memory.over) : end;
 }
 
-/** Adds the code that the handler has named, unless something else has ended the run, or the code of a question that nobody answered. */
+/**
+ * Adds the outcome code to a run's end: the code from `step.endsAs`, unless something else has ended the run, or `unanswered` if an
+ * approval request timed out.
+ */
 function withCode(end: Extract<End, { kind: "finish" }>, { code, context, result }: StepMemory): End {
   if (end.status === "ok" && result) return { ...end, ...(code && { code }), result: cut(result, 2000) };
   if (end.status !== "denied") return code && (end.status === "ok" || end.status === "failed") ? { ...end, code } : end;
@@ -178,7 +184,7 @@ function endOfError(error: unknown): End {
   return { kind: "finish", status, reason: explain(error), ...(isRejection(error) && { code: "rejected" }) };
 }
 
-/** Whether the run is parked until a person decides. After a restore it parks anew, so that no decision from before counts. */
+/** Whether the run is parked until an operator decides. After a restore the run is parked again, so that no earlier decision counts. */
 export function isParked(entries: readonly Entry[]): boolean {
   const parked = entries.findLastIndex((entry) => entry.is === "parked");
   const ends = (entry: Entry): boolean =>

@@ -1,4 +1,4 @@
-// What the end of a run says about its function.
+// Derives from the end of a run whether its function is at fault, and where in the code.
 import { dirname, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runFinished } from "../../catalogue/run.ts";
@@ -10,7 +10,7 @@ import type { End } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
 import { blockedIn } from "./blocked.ts";
 
-/** Whether a run was idle, and whose fault its end is. */
+/** Returns whether a run was idle, and which functions are at fault for the way it ended. */
 export function conductOf(
   { event, journal: { entries }, runtime, spec }: RunContext,
   end: Extract<End, { kind: "finish" }>,
@@ -37,7 +37,7 @@ export function withLocation(end: End, error: unknown, spec: FunctionSpec): End 
   return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${cut(end.reason, 1500)} (at ${location})` }) };
 }
 
-/** The package has most of its code, and the libraries that it bundles, in bundle/. */
+/** The folders of Lightsout's own code. In the published package, most of that code and the bundled libraries are in bundle/. */
 const product = ["adapters", "bundle", "config", "events", "functions"].map((folder) =>
   fileURLToPath(new URL(`../../../${folder}/`, import.meta.url)),
 );

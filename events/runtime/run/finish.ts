@@ -33,7 +33,7 @@ export async function epilogue(
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   const { status } = finished;
-  // Up to 0.5, whatever a handler returned was stored, and an event with anything but text is refused.
+  // Releases up to 0.5 stored any value that a handler returned, but `run-finished` accepts only text.
   const reason = typeof finished.reason === "string" ? finished.reason : undefined;
   const machine = spec ? machineOf(spec, name.key) : await heldBy(runtime, name);
   if (machine !== undefined) {
@@ -84,9 +84,10 @@ export async function recordLeftovers(
   if (status === "ok" && entries[0]?.is === "started" && checksWhole(entries[0].event))
     await endQuarantine("failedCheck", runtime, name, machine);
   const { aim, keeps = [], on } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
-  // A recovery that was needless has seen its machine return, unless it worked without the Kubernetes API.
+  // A recovery that ended as `needless` has seen its machine return, unless the recovery worked without the Kubernetes API.
   const hasSeenOn = code !== "needless" || (on !== undefined && on !== controlPlaneLost && isBuiltinThat(isRecovery, on));
-  // The run may have found the machine on, before any watcher has. An earlier power-off then explains no later one.
+  // The run may have found the machine on before any watcher did. Clear the record of an earlier power-off, so that it is not taken as the
+  // cause of a later one.
   if (aim === "on" && ((status === "ok" && hasSeenOn) || code === "not-booted"))
     await runtime.ledger.change(machine, (now) => (now.cut?.run === name.run ? now : endCut(now, finished.position)));
   const obligations = openObligations(entries);
@@ -130,7 +131,7 @@ export async function recordLeftovers(
   );
 }
 
-/** A run has seen the machine return from a start, or pass its checks. So a quarantine for that reason is over. */
+/** Ends a quarantine that has this reason, because a run has seen the machine boot or pass its checks. */
 async function endQuarantine(
   reason: "notBooted" | "failedCheck",
   { ledger }: Pick<RuntimeContext, "ledger">,
@@ -150,7 +151,7 @@ async function deadLetter(runtime: Pick<RuntimeContext, "store">, name: RunName,
   const content = { reason, function: name.function, run: name.run, event: started.event };
   const subject = `${encodeToken(started.event.type)}.${encodeToken(name.key)}`;
   // The store forgets ids after a while, and the epilogue may be repeated later than that.
-  const there = await runtime.store.log.read("dead", subject);
-  if (there.some((record) => (record.data as { run?: string } | null)?.run === name.run)) return;
+  const letters = await runtime.store.log.read("dead", subject);
+  if (letters.some((record) => (record.data as { run?: string } | null)?.run === name.run)) return;
   await runtime.store.log.append("dead", subject, content as unknown as Json, { id: `dead/${name.run}` });
 }

@@ -29,7 +29,9 @@ import { maxCrashes } from "./crashes.ts";
 import { withSlot } from "./slots.ts";
 import { persist, withinTime } from "./waits.ts";
 
-/** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
+/**
+ * `isWhole` means that the journal has every action that the run performed. Otherwise only an operator can decide how the run continues.
+ */
 const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; why(context: RunContext): string }>> = {
   revision: {
     isWhole: true,
@@ -48,8 +50,9 @@ const looks = 3;
 const lookAgainMs = 5000;
 
 /**
- * Interrupts the run if its journal must not be replayed, and revokes its arm. That comes before anything else, also for a run that is
- * parked or cancelled: whatever starts the machine next must not boot what wipes it. Returns whether the run is interrupted.
+ * Interrupts the run if its journal must not be replayed, and revokes its network boot permission. This comes before anything else, even
+ * for a parked or cancelled run, so that the machine's next start cannot boot an installer that wipes it. Returns whether the run is
+ * interrupted.
  */
 export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
   const { journal, name, runtime, spec } = context;
@@ -57,7 +60,7 @@ export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
   const cause = whyNotReplayed(spec, journal.entries, restored);
   if (cause === undefined) return false;
   const interrupted = { is: "interrupted", cause, reason: causes[cause].why(context) } as const;
-  // A restore also interrupts a run that was interrupted before: it may have gone on after the backup.
+  // A restore also interrupts a run that was interrupted before, because the run may have continued after the backup.
   if (restored && predatesRestore(journal.entries, restored)) await journal.append({ ...interrupted, position: restored.position });
   else if (!interruptionOf(journal.entries)) await journal.append(interrupted);
   if (!openObligations(journal.entries).some(({ kind }) => kind === "arm")) return true;
@@ -70,7 +73,10 @@ export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
 
 const isWhole = ({ journal }: RunContext): boolean => causes[interruptionOf(journal.entries)?.cause ?? "revision"].isWhole;
 
-/** Gives every intent its outcome. Parks the run at its last act if what comes next depends on it, and nobody can tell. */
+/**
+ * Records an outcome for every intent that lacks one. Parks the run if the outcome of its last action is unknown and the next steps depend
+ * on that outcome.
+ */
 export async function settleIntents(context: RunContext): Promise<void> {
   const { control, journal, runtime, spec } = context;
   if (control.stopping) control.boundary();
@@ -84,18 +90,19 @@ export async function settleIntents(context: RunContext): Promise<void> {
   }
   control.boundary();
   const last = pastActs(journal.entries).at(-1);
-  // An optional act of this worker is left to its step.
+  // An optional action that this worker sent is handled by its own step.
   if (last?.outcome?.result !== "cannot-tell" || !isWhole(context) || !isPast(journal.entries, last)) return;
   const seen = await observe(context, last);
   if (seen.is !== "cannot-tell") return outcome(context, last, seen);
-  // The run parks anyway, and a person looks at the machine.
+  // The run will be parked anyway, and an operator will then check the machine.
   if (spec.ifInterrupted && !spec.ifInterrupted.finish && isCommitted(spec, pastActs(journal.entries))) return;
-  // A second press of a button may switch a starting machine off. Other acts look at the machine before they are sent again.
+  // Pressing the power button a second time may power off a machine that is starting. Other actions check the machine before they are sent
+  // again.
   if (switchesOn(last.verb) || isCommitted(spec, [last]))
     await park(context, last.step, `it is unknown whether ${last.verb} happened (${seen.seen})`, switchOnCommands(context));
 }
 
-/** Whether the act is from before the steps that this worker executes. */
+/** Whether the action comes from the part of the journal that this worker does not replay. */
 const isPast = (entries: readonly Entry[], act: PastAct): boolean => !replayable(entries).some(({ id }) => id === act.id);
 
 async function observe(context: RunContext, act: PastAct): Promise<Observation> {
@@ -114,7 +121,7 @@ async function observe(context: RunContext, act: PastAct): Promise<Observation> 
   }
 }
 
-/** Records what a person has said about a parked act as its outcome, because the step that parked may never be executed again. */
+/** Records an operator's decision about a parked action as its outcome, because the step that parked may never be executed again. */
 async function applyWordOnAct(context: RunContext): Promise<void> {
   const own = sinceBeginning(context.journal.entries);
   const word = own.findLast(({ is }) => is === "parked" || is === "word" || is === "outcome");
@@ -127,7 +134,7 @@ async function applyWordOnAct(context: RunContext): Promise<void> {
   await outcome(context, { step, attempt }, { is, seen: `${who} says: ${word.word}` }, is === "done");
 }
 
-/** Takes the place of an interrupted run's handler. Returns `anew` when the function may begin from the top. */
+/** Runs in place of an interrupted run's handler. Returns `anew` when the function may restart from the top. */
 export async function goOn(context: RunContext, step: Step): Promise<End> {
   const { control, event, journal, name, runtime, spec } = context;
   const { entries } = journal;
@@ -155,8 +162,9 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
 }
 
 /**
- * A person's no that the run has not acted on: it came while no worker had the run, or the run had at most cordoned its machine. Begun anew,
- * the run might not ask again.
+ * Returns the reason to deny the run if an operator has declined an approval request and the run has not ended yet. This applies if the
+ * decision arrived while no worker had the run, or if the run had at most cordoned its machine. After a restart, the run might not ask
+ * again.
  */
 async function refusalOf(context: RunContext, { acts, entries }: Interrupted): Promise<string | undefined> {
   const open = entries.findLast(({ is }) => is === "asked" || is === "decided");
@@ -184,7 +192,7 @@ function parkWithCommands(context: RunContext, why: string | undefined): Promise
   return park(context, restOfWork, reason, undo);
 }
 
-/** Parks a run that may be what makes Lightsout crash. */
+/** Parks a run that may be causing Lightsout to crash. */
 export function parkAfterCrashes(context: RunContext): Promise<never> {
   const { journal, name, spec } = context;
   const last = journal.entries.findLast((entry) => "step" in entry && entry.step !== crashedStep);

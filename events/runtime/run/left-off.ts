@@ -4,21 +4,24 @@ import type { DesiredPower } from "../../ledger.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import { requestsIn } from "./machine-requests.ts";
 
-/** The power-off among these events that is the desired power, or would be again if a later request were reverted. */
+/**
+ * Returns the power-off among these events that set the desired power state, or that would apply again if a later request were reverted.
+ */
 function powerOffAmong(events: ReadonlySet<string>, { before, event = "", want }: DesiredPower): string | undefined {
   if (want === "off" && events.has(event)) return event;
   return before && powerOffAmong(events, before);
 }
 
 /**
- * Records in the ledger the machines that a run has had powered off before it ended early. Their desired power stays off, so they would
- * look as if someone had chosen that. An operator who declines a question of the run has chosen it. Idempotent.
+ * Records in the ledger which machines were powered off at the request of a run that then ended early. Their desired power state stays off,
+ * so it would otherwise look as if someone had chosen that. Nothing is recorded if an operator declined an approval request of the run,
+ * because that is a choice. Idempotent.
  */
 export async function noteLeftOff({ ledger }: Pick<RuntimeContext, "ledger">, name: RunName, entries: readonly Entry[]): Promise<void> {
   const end = entries.at(-1);
   if (end?.is !== "finished" || end.status === "ok" || (end.status === "denied" && end.code !== "unanswered")) return;
   const requests = requestsIn(entries);
-  // `step.emit` records no machine, so it is found only for the run's own.
+  // `step.emit` records no machine, so an emitted power-off is found only if it is for the run's own machine.
   const emits = entries.flatMap((entry) => (entry.is === "done" && entry.result === undefined ? entry.step : []));
   const events = new Set([...requests.map(({ step }) => step), ...emits].map((step) => stableId(name.run, step)));
   if (events.size === 0) return;

@@ -1,4 +1,5 @@
-// What `step.restart`, `step.powerOff`, `step.powerOn` and `step.wake` ask of a built-in runbook. Runs and plans share it.
+// Builds the requests that `step.restart`, `step.powerOff`, `step.powerOn` and `step.wake` send to a built-in runbook. Used by both runs
+// and plans.
 import { z } from "zod";
 import { machineRebootRequested, powerCycle, powerOffRequested, powerOnRequested } from "../../catalogue/power.ts";
 import { wakeRequested } from "../../catalogue/scale.ts";
@@ -12,7 +13,7 @@ import type { FunctionSpec } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { parseArguments } from "./step-arguments.ts";
 
-/** One call of such a step. */
+/** One call of `step.restart`, `step.powerOff`, `step.powerOn` or `step.wake`. */
 export interface MachineRequest {
   readonly method: keyof typeof nouns;
   /** Such as `restart of gpu-01`. */
@@ -21,7 +22,7 @@ export interface MachineRequest {
   readonly within: Duration;
   readonly runbook: FunctionSpec;
   readonly data: unknown;
-  /** Whether it counts as the request of the person who started the caller, if a person did. */
+  /** Whether the request counts as coming from the operator who started the calling run, if an operator started it. */
   readonly isOrder: boolean;
 }
 
@@ -47,7 +48,7 @@ const schemas: Readonly<Record<MachineRequest["method"], z.ZodType<z.output<type
     .transform(({ for: lasts, ...rest }) => ({ ...rest, event: wakeRequested, fields: { ...(lasts && { for: lasts }) } })),
 };
 
-/** Creates these steps. Each validates its arguments, and passes the request to `carryOut`. */
+/** Creates the four steps. Each validates its arguments, and passes the request to `carryOut`. */
 export function machineSteps(
   { specs }: Pick<RuntimeContext, "specs">,
   caller: FunctionSpec,
@@ -63,17 +64,17 @@ export function machineSteps(
         hint: "Rename your function that replaces the built-in one. In a test, declare apiVersion: 2 in the function",
       });
     }
-    // An external event is a hint, whoever has sent it, and a viewer may not order a change of power.
+    // An external event never counts as an operator's request, whoever has sent it, and a viewer may not request a change of power.
     const isOrder = caller.on.origin === "operator" && caller.on.command?.role !== "viewer";
     return carryOut(name, { method, what, machine, within, runbook, isOrder, data: { machine, reason, ...fields } });
   };
   return { restart: stepOf("restart"), powerOff: stepOf("powerOff"), powerOn: stepOf("powerOn"), wake: stepOf("wake") };
 }
 
-/** The run that such a step has started. Releases up to 0.5.0 did not record `machine`. */
+/** The child run that one of these steps has started. Releases up to 0.5.0 did not record `machine`. */
 export type Child = { readonly run: string; readonly function: string; readonly machine?: string };
 
-/** How the name of the step ends that records the child. */
+/** The suffix of the name of the step that records the child run. */
 export const requestSuffix = ": request";
 
 const isRequest = (entry: Entry): entry is Entry & { readonly is: "done"; readonly result: Child } =>

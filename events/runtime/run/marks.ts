@@ -23,7 +23,7 @@ export function needsQuarantine(entries: readonly Entry[], status: RunStatus, ke
   const refusals = refusalsIn(entries);
   if (refusals.some(({ quarantine }) => quarantine)) return true;
   if (causedByPerson.includes(status) || refusals.length > 0) return false;
-  // Keeping GPU pods off harms nothing, and a quarantine would keep the machine from being recovered.
+  // The mark that keeps GPU pods off a Node is harmless, and a quarantine would keep the machine from being recovered.
   const open = openObligations(entries).filter(({ kind }) => kind !== "no-gpu-pods");
   const own = open.filter(({ run }) => run === undefined);
   if (status === "ok") return own.some(({ kind }) => !keeps.includes(kind));
@@ -39,7 +39,7 @@ const refusalsIn = (entries: readonly Entry[]) =>
 const throughOs: readonly ActVerb[] = ["os-reboot", "os-shutdown", "power-off", "upgrade"];
 const beyondOs: readonly ActVerb[] = ["force-off", "mains-off", "power-on", "mains-on", "reset", "os-reset", "configure"];
 
-/** What led to a quarantine, as far as the advice depends on it. */
+/** Returns the cause of a quarantine, if the advice to the operator depends on that cause. */
 export function quarantineCause(entries: readonly Entry[]): QuarantineCause | undefined {
   if (refusalsIn(entries).some(({ quarantine }) => quarantine)) return "guard";
   const last = lastAct(entries, (verb) => throughOs.includes(verb) || beyondOs.includes(verb));
@@ -68,8 +68,8 @@ export async function forgetMarks(
 }
 
 /**
- * Refuses an order that would leave a machine half installed: a cancellation of the run that installs it, a power-off or a power cycle. The
- * error says what would be left. To confirm the order, a person repeats the machine's name.
+ * Refuses a request that would leave a machine half installed: a cancellation of the run that installs it, a power-off or a power cycle.
+ * The error describes the state that would be left. To confirm the request, an operator repeats the machine's name.
  */
 export async function refuseHalfInstalled(
   runtime: Pick<RuntimeContext, "claims" | "store">,

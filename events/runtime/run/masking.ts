@@ -1,4 +1,4 @@
-// Keeps secrets out of what a run stores: at the arguments of its steps, and at its journal. Lists, logs and events are derived from these.
+// Masks secrets in the arguments of a run's steps and in its journal entries. Lists, logs and events are derived from these two.
 import type { EventDefinition } from "../../define-event.ts";
 import { TerminalError } from "../../errors.ts";
 import type { Fact } from "../../journal.ts";
@@ -11,11 +11,13 @@ import type { FunctionStep } from "../function-step.ts";
 
 const none = createSecrets();
 
-/** The secrets that a function may come across. A built-in function has none, and guards read its results as they are stored. */
+/** The secrets to mask for a function. A built-in function has none, and guards read its results as they are stored. */
 export const secretsOf = ({ secrets }: Pick<BaseContext, "secrets">, { own, uses }: FunctionSpec): SiteSecrets =>
   own || uses.includes("secrets") ? secrets : none;
 
-/** The fields of journal entries and of step options that people read. The runtime decides by the others. */
+/**
+ * The fields of journal entries and step options that people read. The other fields are not masked, because the runtime decides by them.
+ */
 const shownFields = ["ask", "before", "error", "note", "plan", "reason", "seen", "undo"];
 
 function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields): Fields {
@@ -28,7 +30,7 @@ function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields)
   return masked;
 }
 
-/** A journal entry as it is stored. */
+/** Returns a journal entry in the form in which it is stored, with its secrets masked or sealed. */
 export function maskFact(secrets: SiteSecrets, fact: Fact): Fact {
   if (fact.is === "obliged") return { ...fact, obligation: maskFields(secrets, fact.obligation) };
   if (fact.is === "finished" && fact.result) return { ...maskFields(secrets, fact), result: secrets.mask(fact.result) };
@@ -37,9 +39,12 @@ export function maskFact(secrets: SiteSecrets, fact: Fact): Fact {
   return result === fact.result ? fact : { ...fact, result, masked: true };
 }
 
-/** Steps that change no machine. The name of any other step must not depend on a secret, or a rotation could repeat it. */
+/**
+ * The steps that change no machine. The name of any other step must not depend on a secret, because the step could be repeated when the
+ * secret is rotated.
+ */
 const repeatable = ["approve", "emit", "notify", "read", "run", "sleep", "until", "waitFor"];
-/** These take no name. */
+/** The methods of `step` that take no step name. */
 const unnamed = ["approved", "endsAs", "left"];
 
 /** The same steps, with the secrets in their names, texts and options masked. */

@@ -11,7 +11,7 @@ const notifyArguments = z.strictObject({
   to: z.array(z.string()).min(1).optional(),
 });
 
-/** `step.notify`. A run that begins again after an interruption does not repeat its message. */
+/** Implements `step.notify`. A run that restarts after an interruption does not repeat its message. */
 export async function notifyStep(memory: StepMemory, name: string, text: string, options: NotifyOptions = {}): Promise<void> {
   if (memory.done(name, true)) return;
   parseArguments("step.notify(name, text, options)", notifyArguments, { ...options, text });

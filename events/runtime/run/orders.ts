@@ -8,8 +8,8 @@ import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
 
 /**
- * Settles the order that started the run when the run has ended: keeps it in the ledger, or reverts it if the run ended before it did
- * anything. An order that was carried out in part is kept with the reason in `partly`. Idempotent.
+ * When a run has ended, confirms the desired power state that its request set, or reverts that state if the run ended before it did
+ * anything. A request that was carried out in part stays in the ledger, with the reason in `partly`. Idempotent.
  */
 export async function settleOrder(
   runtime: Pick<RuntimeContext, "bus" | "ledger" | "specs">,
@@ -31,12 +31,12 @@ export async function settleOrder(
   const { id } = started.event;
   const intends = definitionOf(runtime.bus.known, started.event)?.intends;
   if (intends === undefined) return;
-  // A person who ends the run before it has done more than cordon the machine withdraws the order.
+  // An operator who ends the run before it has done more than cordon the machine withdraws the request.
   const withdrawn = ["cancelled", "denied"].includes(status) && !lastAct(entries, (verb) => verb !== "cordon");
-  // A machine that was on already needs no act, and is still meant to serve if it then does not boot.
+  // A machine that was already on needs no action, and is still meant to be on if it then fails to boot.
   const wasOn = intends === "on" && finished.code === "not-booted";
   const untouched = status !== "ok" && !wasOn && (withdrawn || !hasActed(entries));
-  // If another run took the machine over, that run settles the order.
+  // If another run took the machine over, that run settles the desired power state.
   const partly =
     untouched || ["ok", "superseded"].includes(status) ? undefined : `${name.function} ended with status ${status}: ${reason ?? status}`;
   const before = await runtime.ledger.of(machine);
@@ -47,7 +47,7 @@ export async function settleOrder(
   });
 }
 
-/** Whether an order's event is in the store, or was there and has a run. */
+/** Whether a request's event is in the store, or was there and has a run. */
 async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, machine: string, event: string): Promise<boolean> {
   const orders = [...new Set([...builtinEvents, ...bus.known.values()])].filter(({ intends }) => intends !== undefined);
   const found = await Promise.all(orders.map((definition) => bus.since(definition, machine, 0)));
@@ -57,7 +57,7 @@ async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, m
   );
 }
 
-/** Reverts an order that was written to the ledger but whose event was never stored, because no run will carry it out. */
+/** Reverts a desired power state that was written to the ledger but whose event was never stored, because no run will carry it out. */
 export async function revertUnstored(
   runtime: Pick<RuntimeContext, "bus" | "ledger" | "store">,
   machine: string,
@@ -66,10 +66,10 @@ export async function revertUnstored(
   if (!(await isStored(runtime, machine, event))) await runtime.ledger.change(machine, (now) => revertDesired(now, event));
 }
 
-/** An order's event is stored within this time after the order, or never. */
+/** A request's event is stored within this time after the ledger was written, or never. */
 const storedWithinMs = 60_000;
 
-/** Reverts orders whose worker died before it could store the event. */
+/** Reverts the desired power state of requests whose worker died before it could store the event. */
 export async function sweepOrders(runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "picture" | "store">): Promise<void> {
   for (const { value } of [...(await runtime.picture.records<LedgerEntry>("ledger")).values()]) {
     const { before, event, machine, since = "" } = value;
@@ -83,8 +83,8 @@ const bootVerbs: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-rebo
 const offVerbs: readonly ActVerb[] = ["force-off", "mains-off", "power-off", "os-shutdown"];
 
 /**
- * Records in the ledger what the run has done to its machine's power, and when. If the run restarted the machine, orders given before that
- * are fulfilled, unless the run failed. If the run left the machine off, people can see which run did it. Idempotent.
+ * Records in the ledger how and when the run changed its machine's power. If the run restarted the machine, earlier restart requests are
+ * fulfilled, unless the run failed. If the run left the machine off, operators can see which run did it. Idempotent.
  */
 export async function notePower(
   { ledger }: Pick<RuntimeContext, "ledger">,
@@ -104,10 +104,10 @@ export async function notePower(
   const last = lastOf([...bootVerbs, ...offVerbs]);
   const off = last && offVerbs.includes(verbs.get(last.step) as ActVerb) ? last : undefined;
   if (!last) return;
-  // A shutdown also counts as done if somebody else has restarted the machine.
+  // A shutdown also counts as done if somebody else has restarted the machine, so a `needless` run records no change of power.
   const switched = finished.code === "needless" ? undefined : switchedIn(entries);
   await ledger.change(machine, (before) => {
-    // Also a run that failed has ended an earlier power-off.
+    // If the run powered the machine on, an earlier power-off is over, even if the run failed.
     const now = off ? before : endCut(before, last.position);
     const isNewStart = started && started.position > (now.anew?.position ?? -1);
     const isNewCut = off && off.position > (now.cut?.position ?? -1);

@@ -1,4 +1,4 @@
-// The function option `skipIfRunning`.
+// Implements the function option `skipIfRunning`.
 import { type Entry, journalSubject, runOfSource } from "../../journal.ts";
 import { createRecords } from "../../records.ts";
 import type { Use } from "../../reservations.ts";
@@ -8,7 +8,10 @@ import { RunEnd } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
 import { retryStore } from "./waits.ts";
 
-/** The open runs of one function for one key. Their journals decide, so an entry that a crash has left blocks nothing. */
+/**
+ * The records that list the open runs of one function for one key. Each run's journal decides whether the run is still open, so an entry
+ * that a crash has left behind blocks nothing.
+ */
 const recordsOf = ({ store }: Pick<RuntimeContext, "store">) => createRecords<{ readonly uses: readonly Use[] }>(store.kv, "reservations");
 
 /** Each tick of a schedule has its own key, so all ticks share one record. */
@@ -23,7 +26,7 @@ export async function skipIfRunning(context: RunContext): Promise<void> {
   throw new RunEnd({ kind: "finish", status: "ok", code: "needless", reason, isSkipped: true });
 }
 
-/** Registers the run as open, or returns the run that was first. */
+/** Registers the run as open, or returns the id of the open run that it must be skipped for. */
 async function register({ event, journal, name, runtime, spec }: RunContext): Promise<string | undefined> {
   const { clock, site, store } = runtime;
   const [records, key] = [recordsOf(runtime), keyOf(spec, name)];
@@ -32,11 +35,11 @@ async function register({ event, journal, name, runtime, spec }: RunContext): Pr
     const last = (await store.log.last("journal", journalSubject(spec.id, run)))?.data as Entry | undefined;
     if (last === undefined || last.is === "finished") ended.add(run);
   }
-  // A run that began before its function had the option must finish its work.
+  // A run that began before its function had `skipIfRunning` must finish its work.
   const hasBegun = journal.entries.some(
     (entry) => entry.is === "intent" || entry.is === "obliged" || entry.is === "asked" || entry.is === "done",
   );
-  // A function may continue its own work by an event.
+  // A function may continue its own work by emitting an event, so the emitting run does not block this one.
   const emitter = runOfSource(site, event.source);
   let other: string | undefined;
   await records.change(key, (now) => {

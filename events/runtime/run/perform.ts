@@ -24,12 +24,15 @@ import { withinTime } from "./waits.ts";
 export interface Performed {
   readonly effect: Effect;
   readonly seen: string;
-  /** The device has answered, so the request is no longer on its way. */
+  /** The device has responded, so the request is no longer in flight. */
   readonly isAnswered?: true;
   readonly refused?: RefusedError;
-  /** Set if nothing was sent for a reason outside the machine: there is an objection to the act (`held`), or it was too late or the API busy (`late`). */
+  /**
+   * Set if nothing was sent for a reason outside the machine: the gate objected to the action (`held`), or the gate deadline passed or the
+   * API was busy (`late`).
+   */
   readonly unsent?: "held" | "late";
-  /** Set if the device has refused for now: the shortest pause before the next request. */
+  /** Set if the device has refused temporarily: the shortest pause before the next request. */
   readonly retryAfterMs?: number | undefined;
   /** The monotonic time just before the intent was written; `undefined` if no intent was written. */
   readonly since: number | undefined;
@@ -65,13 +68,14 @@ export async function perform(
           return passing;
         },
       });
-      // An act may leave its gate unawaited in code that was not seen. Its request is out by now, so the intent must still be written.
-      const said = await Promise.resolve(act.perform(permit)).catch(async (error: unknown) => {
+      // An action may leave its gate unawaited in code that `leavesGateUnawaited` did not see. Its request has been sent by now, so wait
+      // until the intent is written.
+      const response = await Promise.resolve(act.perform(permit)).catch(async (error: unknown) => {
         if (permit && !isAdmitted(permit)) await answered;
         throw error;
       });
       await answered;
-      return said;
+      return response;
     });
     answer = { effect: "unknown", seen, isAnswered: true };
   } catch (error) {
@@ -86,7 +90,7 @@ export async function perform(
 function failed(error: unknown, { verb }: Act, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
   if (error instanceof BusyError || error instanceof GateMissedError) return { effect: "none", seen, unsent: "late" };
-  // An act that did not wait for the gate has sent its request, whatever the gate said afterwards.
+  // An action that did not await the gate has sent its request, whatever the gate decided afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
   if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error, verb) };
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
@@ -103,7 +107,10 @@ const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): Ligh
     hint: "Check the machine. In your function, pass the permit to a port, or await permit.gate() immediately before the request",
   });
 
-/** Many devices drop their link for a moment after a power-off. Other acts have a way around a silent device, and should take it soon. */
+/**
+ * Whether a power-on could not reach the BMC. This is retried, because many devices drop their link for a moment after a power-off. Other
+ * actions have a fallback for an unreachable device, and should use it soon.
+ */
 const isOutOfReach = (error: unknown, verb: ActVerb): boolean =>
   switchesOn(verb) &&
   error instanceof DeviceError &&
@@ -115,7 +122,7 @@ const refusal = (error: unknown, verb: ActVerb): Pick<Performed, "refused" | "re
   retryAfterMs: isOutOfReach(error, verb) ? 0 : pauseAfterRefusal(error),
 });
 
-/** How long after the start of its intent a request may still be sent, on both clocks. */
+/** How long after the start of its intent a request may still be sent, on both the monotonic clock and the wall clock. */
 export const gateDeadlineMs = 5000;
 /** When a request is sent, the freeze, holds, desired power and ownership must have been read at most this long ago. */
 export const gateFreshMs = 1000;
@@ -142,7 +149,7 @@ export interface Gate {
   readonly asked: boolean;
   /** Whether the gate has allowed a request. */
   readonly passed: boolean;
-  /** Whether `requireInTime` has let the act go on, so that a request may be out although `pass` has not allowed it. */
+  /** Whether `requireInTime` has let the action continue, so that a request may have been sent although `pass` has not allowed it. */
   readonly unawaited: boolean;
   /** Why the gate allowed no request: there is an objection to the act (`held`), or it was too late (`late`). */
   readonly closed: "held" | "late" | undefined;
@@ -207,8 +214,8 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
         if (late !== undefined) throw close("late", late);
         writing = journal.append(intent);
         if (!(await writing).clean) throw close("late", tooLate(since) ?? "the event store took too long to record the action");
-        // If this runs in a virtual machine that was paused meanwhile, its clocks stood still too, and another worker may have finished the run. Only the
-        // store can tell.
+        // Check the store again. If Lightsout runs in a virtual machine that was paused meanwhile, its clocks stood still too, and another
+        // worker may have finished the run. Only the store can tell.
         continue;
       }
       const late = tooLate(since);

@@ -20,9 +20,9 @@ import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 export interface PlannedStep extends Partial<StepTitle> {
   readonly step: string;
   readonly what: string;
-  /** What the step has read, which `what` has as JSON. */
+  /** The value that the step has read. `what` contains the same value as JSON. */
   readonly found?: unknown;
-  /** What the step has found or would do, in words. */
+  /** A description of the step's result, or of what the step would do. */
   readonly says?: string;
   /** The step was not executed: its result is made up. */
   readonly assumed?: true;
@@ -34,7 +34,7 @@ export interface Plan {
   readonly steps: readonly PlannedStep[];
   /** Where the run would stop now, and why. Absent if it would complete. */
   readonly stops?: string;
-  /** The part of `stops` that no guard has said. */
+  /** The part of `stops` that comes from an error and not from a guard's verdict. */
   readonly fails?: string;
   /** Why the run would have nothing to do. */
   readonly needless?: string;
@@ -72,7 +72,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const signal = new AbortController().signal;
   let acted = false;
   let isNeedless = false;
-  /** Machines that the plan would have switched on by now. In fact they are still off, and do not answer. */
+  /** The machines that the plan would have powered on by now. In fact they are still off, and do not respond. */
   const stillOff = new Set<string>();
 
   const left = new Map<Obligation["kind"], Obligation>();

@@ -1,4 +1,4 @@
-// The reason for a run's restart: the event that it answers, and the time from which that reason dates.
+// Finds the reason for a run's restart: the event that caused it, and the time at which that reason arose.
 
 import { reviveRequested } from "../../catalogue/power.ts";
 import { alertEnded } from "../../catalogue/run.ts";
@@ -20,12 +20,13 @@ export type Started = Extract<Entry, { is: "started" }>;
 const changesSystem: readonly ActVerb[] = ["upgrade", "rollback", "apply-config", "configure", "os-reset", "flash", "set-bios"];
 
 /**
- * Whether the run only restarts its machine, and no person has ordered it. The other built-in functions check for themselves whether their
- * work is done: an upgrade reads the version, a recovery probes the machine, and a revival asks the BMC.
+ * Whether the run only restarts its machine, and no operator has requested it. The other built-in functions check for themselves whether
+ * their work is done: an upgrade reads the version, a recovery probes the machine, and a revival asks the BMC.
  */
 export function isAutomaticRestart(spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): boolean {
   if (!restartsMachine(spec)) return false;
-  // Site code that recovers a machine is paced as Lightsout's, but need not check for itself whether the machine has restarted.
+  // A site's function that recovers a machine has the same limits as Lightsout's own recoveries. Unlike them, it may not check whether the
+  // machine has restarted, so the runtime checks for it.
   if (!senders[deciderOf({ event, function: spec }, specs)].isSkippedAfterRestart && !isUnattended({ event })) return false;
   if (isAdded(spec)) return true;
   return !isBuiltinThat(isRecovery, spec.on) && spec.on !== reviveRequested && !spec.acts.some((verb) => changesSystem.includes(verb));
@@ -35,7 +36,7 @@ export function isAutomaticRestart(spec: FunctionSpec, event: StoredCloudEvent, 
 export const requesterOf = (spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined =>
   isAdded(spec) ? spec : siteEmitter({ event }, specs);
 
-/** The start of the run of the site's function that wants this run's restart; `undefined` for any other run. */
+/** Returns the `started` entry of the run of the site's function that wants this run's restart, or `undefined` if there is no such run. */
 export async function originOf({ event, journal, runtime, spec }: RunContext): Promise<Started | undefined> {
   const [own] = journal.entries;
   const { specs } = runtime;
@@ -43,7 +44,7 @@ export async function originOf({ event, journal, runtime, spec }: RunContext): P
   return isAdded(spec) ? own : await parentOf(runtime, own);
 }
 
-/** The start of the run that emitted this run's event. */
+/** Returns the `started` entry of the run that emitted this run's event. */
 export async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
   const [run, id] = [runOfSource(site, event.source), functionsIn(event).at(-1)];
   const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
@@ -51,7 +52,7 @@ export async function parentOf({ site, store }: RuntimeContext, { event }: Start
   return entry?.is === "started" ? entry : undefined;
 }
 
-/** Whether a guarded step is a drain. That only prepares a restart, so it is no change that the restart has to apply. */
+/** Whether a guarded step is a drain. A drain only prepares a restart, so it does not count as a change that the restart has to apply. */
 export const isDrain = (step: string): boolean => /\bdrain\b/.test(step);
 
 const isChange = (entry: Entry): boolean => entry.is === "done" && entry.effect === "change";
@@ -71,7 +72,10 @@ export function isUndoable(entries: readonly Entry[]): boolean {
   return cordon === -1 || entries.findLastIndex(isChange) < cordon;
 }
 
-/** How long ago the reason of `origin` arose: at the start of its alert, at its event, or at the function's later change. */
+/**
+ * How long ago the reason for the run `origin` arose. The reason dates from the start of its alert, from its event, or from a later change
+ * that the function made.
+ */
 export async function reasonAgeMs(context: RunContext, origin: Started): Promise<number> {
   const { clock, store } = context.runtime;
   // The event may be older than its run, if no instance was running.
@@ -83,7 +87,7 @@ export async function reasonAgeMs(context: RunContext, origin: Started): Promise
   return lssince === undefined ? eventMs : Math.min(Math.max(eventMs, clock.now() - Date.parse(lssince)), eventMs + maxAlertAgeMs);
 }
 
-/** Whether the run's restart answers an alert that has been resolved, and can still be called off. */
+/** Whether the run's restart was caused by an alert that has since been resolved, and the restart can still be called off. */
 export async function isResolved(context: RunContext): Promise<boolean> {
   const origin = await originOf(context);
   if (origin?.event.lssince === undefined || changedAt(context) !== undefined || !isUndoable(context.journal.entries)) return false;

@@ -26,7 +26,10 @@ export interface Repeat {
   readonly answered: Answered;
 }
 
-/** The function that wants the run's restart, unless its author has already said how often it may restart: by a schedule or a limit. */
+/**
+ * Returns the function that wants the run's restart, unless its author has already set how often it may restart, with a schedule or a
+ * `limit`.
+ */
 function watchedRequester(spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined {
   const requester = requesterOf(spec, event, specs);
   if (!requester || !isAutomaticRestart(spec, event, specs)) return undefined;
@@ -62,7 +65,10 @@ export async function noteAnswered(
   });
 }
 
-/** Adds the events that have arrived since the record was last changed, and returns it. Each event is read once, however many follow. */
+/**
+ * Adds to the `Answered` record the events that have arrived since its last update, and returns the record. Each event is read only once,
+ * however many follow.
+ */
 async function catchUp(context: RunContext, requester: FunctionSpec, origin: Started, isAsking: boolean): Promise<Answered | undefined> {
   const { ledger, store } = context.runtime;
   const machine = context.name.key;
@@ -86,15 +92,15 @@ const didNotHelp = ({ answered, requester }: Pick<Repeat, "answered" | "requeste
   `The restart of ${machine} by ${requester.id} (run ${answered.run}) did not help: ${requester.on.type} was reported again`;
 
 /**
- * Returns the repetition that this run must ask about before its first act. Ends the run if another run has asked already, so that one
- * series of events makes one question.
+ * Returns the repeated restart for which this run needs approval before its first action. Ends the run if another run has already asked, so
+ * that one series of events causes only one approval request.
  */
 export async function repeatOf(context: RunContext): Promise<Repeat | undefined> {
   const { event, journal, name, runtime, spec } = context;
   const requester = watchedRequester(spec, event, runtime.specs);
   if (!requester || hasActed(journal.entries) || decisionIn(journal.entries)?.approved) return undefined;
   const origin = await retryStore(context, () => originOf(context));
-  // A function that sends its event to itself is its own schedule.
+  // A function that sends its event to itself repeats on purpose, like a scheduled function.
   if (!origin || functionsIn(origin.event).at(-1) === requester.id) return undefined;
   const isAsking = journal.entries.some((entry) => entry.is === "asked" && entry.step === step);
   const answered = await retryStore(context, () => catchUp(context, requester, origin, isAsking));
@@ -110,7 +116,7 @@ export async function repeatOf(context: RunContext): Promise<Repeat | undefined>
   return repeat;
 }
 
-/** Ends a run that would wait for its machine while the run that holds it asks about the same restart. */
+/** Ends a run that would wait for its machine while the run that holds the machine is requesting approval for the same restart. */
 export async function endIfAsking(context: RunContext, holder: { readonly run: string }, entries: readonly Entry[]): Promise<void> {
   const { event, journal, name, runtime, spec } = context;
   const requester = watchedRequester(spec, event, runtime.specs);
@@ -123,7 +129,10 @@ export async function endIfAsking(context: RunContext, holder: { readonly run: s
   throw notAskedAgain({ answered, requester }, name.key, `Run ${holder.run} is waiting to repeat it`);
 }
 
-/** Says why an earlier run's question still counts, if it does. Unless it was declined, it is asked at most once a day. */
+/**
+ * Returns why an earlier run's approval request still rules out a new one, if it does. A declined request is not repeated, and a cancelled
+ * one is repeated only after a day.
+ */
 async function stateOfQuestion({ clock, store }: RuntimeContext, { asked }: Answered): Promise<string | undefined> {
   const last = asked && ((await store.log.last("journal", journalSubject(asked.function, asked.run)))?.data as Entry | undefined);
   if (!asked || last?.is !== "finished") return undefined;
@@ -138,9 +147,9 @@ function notAskedAgain(repeat: Pick<Repeat, "answered" | "requester">, machine: 
 }
 
 /**
- * Says that the last restart did not help, and asks before another. Returns if a person approves.
+ * Reports that the last restart did not help, and requests approval for another. Returns if an operator approves.
  *
- * @param verdicts the approval also covers the question of the guard `trust`, which would be the same
+ * @param verdicts the guards' verdicts. The approval also covers the request of the guard `trust`, which would ask the same
  */
 export async function askToRepeat(context: RunContext, repeat: Repeat, verdicts: readonly Verdict[]): Promise<undefined> {
   const { journal, name } = context;
@@ -162,7 +171,10 @@ export async function askToRepeat(context: RunContext, repeat: Repeat, verdicts:
   return undefined;
 }
 
-/** Whether the event has stopped. An alert is sent only once while it fires, and a function's change still needs its restart. */
+/**
+ * Whether the event has stopped arriving. Never true for an alert, which is sent only once while it fires, or after a change by the
+ * function, which still needs its restart.
+ */
 async function isQuiet(context: RunContext, { origin, requester }: Repeat): Promise<boolean> {
   if (origin.event.lssince !== undefined || changedAt(context) !== undefined) return false;
   const answered = await catchUp(context, requester, origin, true);

@@ -17,13 +17,13 @@ import { pauseOf, retryStore } from "./waits.ts";
 type ChildEnd = { readonly status: RunStatus; readonly reason: string };
 type Finished = Extract<Entry, { is: "finished" }>;
 
-/** The end of any run wakes the wait, so this is only a fallback. */
+/** The end of any run wakes the waiting parent, so this interval is only a fallback. */
 const recheckMs = 15_000;
 
 /** The id of the event that cancels a child run which could not start in time. */
 export const overdueId = (run: string): string => stableId("overdue", run);
 
-/** Creates these steps for one pass of a handler. */
+/** Creates the steps that start child runs, for one pass of a handler. */
 export function childSteps(memory: StepMemory): ReturnType<typeof machineSteps> {
   const { context } = memory;
   const used = new Set<string>();
@@ -32,7 +32,7 @@ export function childSteps(memory: StepMemory): ReturnType<typeof machineSteps> 
     const step = `${name}${requestSuffix}`;
     await memory.enter(step, async () => {
       if (memory.done(step, true)) return;
-      // A step that was renamed while the run was open finds its child under the old name, so the machine is not switched twice.
+      // A step that was renamed while the run was open finds its child run under the old name, so the request is not sent twice.
       earlier ??= Map.groupBy(childrenIn(context.journal.entries), (child) => `${child.function}/${child.machine}`);
       const renamed = earlier.get(`${request.runbook.id}/${request.machine}`)?.find(({ run }) => !used.has(run));
       await memory.record(step, renamed ?? (await startChild(context, name, request)));
@@ -55,7 +55,7 @@ async function startChild(context: RunContext, step: string, request: MachineReq
       },
     );
   }
-  // A restart leaves the desired power alone, so the guards refuse a machine that is asleep or meant to be off.
+  // A restart does not change the desired power state, so the guards refuse to restart a machine that is asleep or meant to be off.
   const { id, source } = await emitEvent(context, step, runbook.on, data, { isAuto: !isOrder, takesEffect: method !== "restart" });
   return { run: runIdOf(runtime.site, runbook.id, source, id), function: runbook.id, machine };
 }
@@ -73,7 +73,7 @@ async function waitForChild(
     if (memory.done(name)) return;
     const finished = await withoutClaim(context, () => untilEnded(context, name, requested, request));
     const end: ChildEnd = { status: finished.status, reason: finished.reason ?? finished.status };
-    // Like any refused step, it has no result. The refusal is journaled if the handler catches it.
+    // Like any refused step, this step records no result. The refusal is journaled if the handler catches it.
     if (end.status === "refused") throw new RefusedError(end.reason, { hint });
     await memory.record(name, end);
   });
@@ -137,8 +137,8 @@ async function untilEnded(
 }
 
 /**
- * Whoever cancels a child run stops its function too, which would otherwise go on to its next request. A function also ends if its restart
- * was skipped and it has done nothing else, because its next steps would report a restart that never happened.
+ * Ends the parent run in two cases. If an operator has cancelled the child run, the parent would otherwise continue with its next request.
+ * If the parent's restart was skipped and the parent has done nothing else, its next steps would report a restart that never happened.
  */
 async function endWithChild(context: RunContext, child: Child, end: Finished, { method, what }: MachineRequest): Promise<void> {
   const { journal, runtime } = context;
@@ -153,7 +153,10 @@ async function endWithChild(context: RunContext, child: Child, end: Finished, { 
   if (!hasEffects) throw new RunEnd({ kind: "finish", status: "ok", code, reason });
 }
 
-/** Nobody expects a restart a day after its alert. A run that has begun continues, so that it leaves its machine in a known state. */
+/**
+ * Cancels an overdue child run, because nobody expects a restart a day after its alert. A run that has acted continues, so that it leaves
+ * its machine in a known state.
+ */
 async function cancelUnlessBegun({ name, runtime }: RunContext, child: Child, within: Duration): Promise<void> {
   const { entries } = await readJournal(runtime.store, journalSubject(child.function, child.run));
   if (hasActed(entries)) return;

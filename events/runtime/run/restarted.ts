@@ -1,4 +1,4 @@
-// No second restart for one reason, and none for a reason that has gone, whoever wrote the function.
+// Prevents a second restart for the same reason, and a restart for a reason that has gone, in both built-in functions and a site's own.
 import { readJournal, runIdOf, runOfSource } from "../../journal.ts";
 import { hasActed, lastStart } from "../../journal-queries.ts";
 import { isAdded, restartedBy, restartedOtherwise } from "../../restarts.ts";
@@ -19,7 +19,7 @@ import {
 } from "./reason.ts";
 import { retryStore, unlessEnded, withinTime } from "./waits.ts";
 
-/** No boot is this short, so a younger event needs no look at the machine. */
+/** No machine boots faster than this, so the machine need not be checked for a restart if the reason is more recent. */
 const shortestBootMs = 10_000;
 const lookMs = 10_000;
 
@@ -30,9 +30,9 @@ export async function endIfNeedless(context: RunContext): Promise<void> {
 }
 
 /**
- * The end of a run that no person has ordered, if its alert was resolved or something else has restarted its machine since its reason. A
- * built-in run that a site's function has requested also answers for that function's reason. Only the restarts of a site's functions are
- * called off after the cordon.
+ * Returns the end of an automatic restart that is no longer needed: its alert was resolved, or something else has restarted the machine
+ * since the reason arose. For a built-in run that a site's function has requested, that function's reason is checked too. Only the restarts
+ * of a site's functions are called off after the cordon.
  */
 export async function needlessEnd(context: RunContext): Promise<End | undefined> {
   const { event, journal, runtime, spec } = context;
@@ -50,7 +50,7 @@ export async function needlessEnd(context: RunContext): Promise<End | undefined>
   return undefined;
 }
 
-/** Says who has restarted the run's machine since the reason of `origin`. */
+/** Returns a text that says who has restarted the run's machine since the reason for `origin` arose, or `undefined` if nobody has. */
 async function restartSince(context: RunContext, origin: Started, isCordoned: boolean): Promise<string | undefined> {
   const { name, runtime, spec } = context;
   const { key: machine } = name;
@@ -59,23 +59,26 @@ async function restartSince(context: RunContext, origin: Started, isCordoned: bo
   // The event of a child run is later than the change that it applies.
   const hasChanged = changedAt(context) !== undefined && (isAdded(spec) || origin.position !== context.position);
   if (isAfterEvent && !hasChanged) return restartedBy(anew.run, machine);
-  const witness = runtime.guards.find((guard) => guard.restartedWithin);
+  const bootGuard = runtime.guards.find((guard) => guard.restartedWithin);
   // An alert's start and a function's change have a time, but no position among the events.
   const isDated = hasChanged ? isAfterEvent : origin.event.lssince !== undefined;
-  if (!witness && !isDated) return undefined;
+  if (!bootGuard && !isDated) return undefined;
   const agoMs = await retryStore(context, () => reasonAgeMs(context, origin));
   const startedAt = switched?.to === "on" && switched.function === anew?.function ? Date.parse(switched.at) : 0;
   if (anew && isDated && startedAt > runtime.clock.now() - agoMs) return restartedBy(anew.run, machine);
-  if (!witness || agoMs < shortestBootMs) return undefined;
-  const look = async (signal: AbortSignal) => witness.restartedWithin?.(machine, agoMs, signal);
+  if (!bootGuard || agoMs < shortestBootMs) return undefined;
+  const look = async (signal: AbortSignal) => bootGuard.restartedWithin?.(machine, agoMs, signal);
   const seen = await unlessEnded(context, (leftBehind) => withinTime(context, lookMs, look, leftBehind).catch(() => undefined));
-  // A built-in function sees this restart too, and waits until the machine is back. No cordon is removed before that.
+  // A built-in function sees this restart too, and waits until the machine is back. A cordon must also stay until the machine is back.
   const needsReturn = isCordoned || (!isAdded(spec) && origin.position === context.position);
   if (!seen || (needsReturn && !seen.isBack)) return undefined;
   return anew?.ended !== undefined && anew.ended >= origin.position ? restartedBy(anew.run, machine) : restartedOtherwise(machine);
 }
 
-/** Whether the run `origin`, or a run that descends from it, has restarted the machine. Then a further restart is the function's intention. */
+/**
+ * Whether the run `origin`, or a run that descends from it, has restarted the machine. If so, the function wants a further restart on
+ * purpose.
+ */
 async function hasCausedRestart({ name, runtime }: RunContext, origin: Started): Promise<boolean> {
   const { site, store } = runtime;
   const originRun = runIdOf(site, origin.function, origin.event.source, origin.event.id);

@@ -15,14 +15,14 @@ export interface Times {
   readonly settleMs: number;
   readonly timeoutMs: number;
   readonly everyMs: number;
-  /** How long after its intent a device may still carry a request out. The rest of `settleMs` is the machine's own time. */
+  /** How long after the intent a device may still carry out the request. The rest of `settleMs` is the time that the machine needs. */
   readonly inFlightMs: number;
 }
 
 /** An observation, and whether it has failed because the cluster is unreachable, or only busy. */
 export type Looked = Observation & { readonly outage?: true; readonly busy?: true };
 
-/** The observation that an error stands for. */
+/** Converts an error into a `cannot-tell` observation. */
 export const unobserved = (error: unknown): Looked => ({
   is: "cannot-tell",
   seen: explain(error),
@@ -33,18 +33,22 @@ export const unobserved = (error: unknown): Looked => ({
 /** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
 export const fewestObservations = 3;
 
-/** Most machines read Off within seconds, and their pods wait for that. So the first observations are only a second apart. */
+/**
+ * The number of observations after a power-off that are at most a second apart. Most machines report Off within seconds, and their pods
+ * cannot move before that.
+ */
 const quickLooks = 10;
 
 /** How long beyond its settle time an act waits for a busy API to show its effect. Nothing can cancel the run meanwhile. */
 const busyForMs = 15 * 60_000;
 
-/** How often a run that may have sent an act before a restart looks for an urgent end. */
+/** How often a run checks for an urgent end while it waits for an action that may have been sent before Lightsout restarted. */
 const urgentEveryMs = 5000;
 
 /**
- * Whether the run leaves its act to an order that takes the power away. Once the device has had its time, the machine only shuts down or
- * boots, or hangs in that. An act that writes to a disk, such as an installer, always ends first.
+ * Whether the run stops waiting for its power action, because an urgent request is about to power the machine off. Once the device has had
+ * time to carry out the action, the machine is only shutting down or booting, or hangs while doing so. An action that writes to a disk,
+ * such as running an installer, is always awaited.
  */
 const isOvertaken = ({ control, runtime }: RunContext, act: Act, landedMono: number): boolean =>
   control.isUrgent && switchesPower(act.verb) && runtime.clock.mono() >= landedMono;

@@ -12,11 +12,11 @@ export interface ReplayWatch {
   skipped(): SkippedStep | undefined;
 }
 
-/** Watches one pass of a handler. Built-in functions have revisions and tests for this, so only a site's are watched. */
+/** Watches one pass of a handler. Only a site's functions are watched, because built-in functions have revisions and tests for this. */
 export function watchReplay({ journal, spec }: RunContext): ReplayWatch {
   const before = spec.declaration ? replayable(journal.entries) : [];
   const unreached = new Set(before.flatMap((entry) => (entry.is === "done" || entry.is === "intent" ? entry.step : [])));
-  // The runtime records these two by itself.
+  // The runtime records these two steps itself, so the handler need not reach them.
   for (const step of [resumedStep, spec.notes?.step]) if (step !== undefined) unreached.delete(step);
   const begun = new Set(before.flatMap((entry) => ("step" in entry ? entry.step : [])));
   const failed = new Set(before.flatMap((entry) => (entry.is === "failed" ? entry.step : [])));

@@ -3,8 +3,9 @@ import type { RunContext } from "../context.ts";
 import { countedCrashes, isWaitingInStep, noteExecuting } from "./crashes.ts";
 
 /**
- * Names the slots that a run uses. Each of a site's functions has its own, also a replacement, so one that hangs delays only itself. So do
- * the built-in runs that an added function causes: they must neither crowd out recoveries nor wait for that function's steps.
+ * Returns the name of the slot pool that a run uses. Each of a site's functions, including a replacement, has its own pool, so a function
+ * that hangs delays only itself. The built-in runs that an added function causes get a separate pool too, because they must neither crowd
+ * out recoveries nor wait for that function's steps.
  */
 export function poolOf({ event, runtime: { specs }, spec }: Pick<RunContext, "event" | "runtime" | "spec">): string | undefined {
   if (spec.own) return `of ${spec.id}`;

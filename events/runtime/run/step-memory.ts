@@ -13,7 +13,7 @@ export interface StepMemory {
   readonly context: RunContext;
   /** Starts a step. Throws if the run was ended, another step is in progress, or the name was used before. */
   enter<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
-  /** @param isLasting the step counts also if it was done before an interruption */
+  /** @param isLasting also finds a result that was recorded before an interruption */
   done(name: string, isLasting?: boolean): Done | undefined;
   /** Records a step's result. With `replay`, the handler then starts again from the top. */
   record(name: string, result: Json | undefined, more?: Pick<Done, "effect" | "position" | "timedOut">): Promise<void>;
@@ -22,14 +22,15 @@ export interface StepMemory {
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */
   readonly over: RunEnd | RunLostError | undefined;
-  /** What the handler has said with `step.endsAs` since its last step. */
+  /** The code that the handler has set with `step.endsAs` since its last step. */
   code: OutcomeCode | undefined;
   result?: string | undefined;
 }
 
 /**
- * Returns a function that finds the results and failures of a step: those that are replayed, or with `isLasting` all. A rollout has steps
- * for each of thousands of machines, so its journal is not searched for each.
+ * Returns a function that finds the results and failures of a step: those in the replayed part of the journal, or all of them with
+ * `isLasting`. It keeps an index, because a rollout has steps for each of thousands of machines, and searching the journal for each step
+ * would be slow.
  */
 function indexSteps(journal: Pick<Journal, "entries">): (step: string, isLasting?: boolean) => Entry[] {
   const positions = new Map<string, number[]>();
@@ -53,7 +54,7 @@ export function createStepMemory(context: RunContext): StepMemory {
   let over: StepMemory["over"];
   const entriesOf = indexSteps(journal);
   const replay = watchReplay(context);
-  // Notes belong to the order, and cannot be read again later.
+  // The result of the `notes` step survives an interruption, because it dates from the time of the request and cannot be read again.
   const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) => {
     const found = entriesOf(name, isLasting).find((entry) => entry.is === "done");
     return found?.masked ? { ...found, result: runtime.secrets.unseal(found.result ?? null) } : found;
@@ -121,7 +122,8 @@ export function createStepMemory(context: RunContext): StepMemory {
         ...(result === undefined ? {} : { result }),
         ...more,
       });
-      // A handler whose step names change with each pass would be replayed forever.
+      // Replay only when all recorded steps have been reached. Otherwise a handler whose step names change with each pass would be replayed
+      // forever.
       if (runtime.replay && !replay.isBehind()) throw new RunEnd({ kind: "replay" });
     },
   };

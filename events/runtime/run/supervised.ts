@@ -1,4 +1,5 @@
-// What the supervisor of a site's code may do to a run. That code is in another process, which may hang or end at any time.
+// The operations on a run that the supervisor of a site's code may use. That code is in another process, which may hang or exit at any
+// time.
 import { explain } from "../../errors.ts";
 import { hasActed, openObligations, unresolvedIntent } from "../../journal-queries.ts";
 import { RunEnd } from "../control.ts";
@@ -8,22 +9,25 @@ import { settleIntents } from "./interrupt.ts";
 import type { StepMemory } from "./step-memory.ts";
 
 export interface SupervisedRun {
-  /** Whether the run has acted on its machine or marked it, so that it should go on to its end. */
+  /** Whether the run has acted on its machine or marked it, and should therefore be allowed to finish. */
   hasChanged(): boolean;
-  /** Calls `listener` if the run was ended and its code does not return, although no step is open. Returns a function that stops this. */
+  /**
+   * Calls `listener` if the run was ended and its handler does not return, although no step is open. Returns a function that stops
+   * listening.
+   */
   onOverdue(listener: (end: RunEnd) => void): () => void;
-  /** Gives the run up as a dead worker would. It writes and sends nothing more, and is then taken over and replayed. */
+  /** Gives the run up as a dead worker would. The run writes and sends nothing more, and is then taken over and replayed. */
   drop(): void;
-  /** Ends the run without its code. Its open acts are observed first, and the run parks if an outcome stays unknown. */
+  /** Ends the run without calling its handler. Its open actions are observed first, and the run is parked if an outcome stays unknown. */
   fail(error: Error): Promise<never>;
 }
 
-/** By `step.self`, which the copies of a `Step` share. */
+/** Keyed by `step.self`, which all copies of a `Step` share. */
 const memories = new WeakMap<Step["self"], StepMemory>();
 
 export const supervise = (step: Step, memory: StepMemory): void => void memories.set(step.self, memory);
 
-/** The run of a site's function that has these steps. A plan has none. */
+/** Returns the run of a site's function that these steps belong to, or `undefined` in a plan. */
 export function supervisedRunOf(step: Step): SupervisedRun | undefined {
   const memory = memories.get(step.self);
   if (!memory) return undefined;

@@ -4,10 +4,10 @@ import { portsOf, type RunContext } from "../context.ts";
 
 type Caller = Pick<RunContext, "runtime" | "spec">;
 
-/** The names that each run has looked for in its ports in vain, the latest first. */
+/** The unlisted ports that each run has tried to read, the latest first. */
 const missed = new WeakMap<Caller, readonly string[]>();
 
-/** Calls `onMissing` when a member is read that the object lacks. Only such a name reaches the prototype. */
+/** Calls `onMissing` when code reads a member that the object lacks. The proxy is the object's prototype, so it sees only those reads. */
 export function watchMissing<Ports extends object>(ports: Ports, onMissing: (name: string) => void): Ports {
   const get = (target: object, name: string | symbol): unknown => {
     if (typeof name === "string") onMissing(name);
@@ -22,7 +22,10 @@ export const watchedPorts = (caller: Caller): Readonly<Record<string, unknown>> 
     if (Object.hasOwn(caller.runtime.ports, name)) missed.set(caller, [...new Set([name, ...(missed.get(caller) ?? [])])]);
   });
 
-/** The error to report instead, if this one came from reading a member of an unlisted port. No retry can fix that. */
+/**
+ * Returns a clearer error if `error` came from reading a member of an unlisted port. The new error is terminal, because no retry can fix
+ * that.
+ */
 export function explainPortError(caller: Caller, error: unknown): TerminalError | undefined {
   if (!(error instanceof TypeError)) return undefined;
   // The engine names the member only in its message.

@@ -80,7 +80,7 @@ export async function countdown(
   };
 }
 
-/** The time that has passed between these entries for certain. Only the times of one worker can be compared. */
+/** The time that has certainly passed between these entries. Only timestamps from the same worker can be compared. */
 const timeShownBy = (entries: readonly Entry[]): number =>
   entries.reduce((sum, entry, index) => {
     const before = entries[index - 1];
@@ -91,7 +91,7 @@ const timeShownBy = (entries: readonly Entry[]): number =>
 export const deadline = async (context: RunContext, step: string, withinMs: number, since?: string): Promise<() => number> =>
   (await countdown(context, step, withinMs, { since })).left;
 
-/** Records and shows what holds up the work of a step, if that is new. Work that has outlived its step records nothing. */
+/** Journals and shows the reason why a step's work is delayed, if the reason is new. Work that has outlived its step records nothing. */
 export async function showWait(
   context: RunContext,
   wait: { step: string; reason: string; nextWake: number },
@@ -104,7 +104,10 @@ export async function showWait(
   await context.journal.append({ is: "waiting", step, reason });
 }
 
-/** Why a wait goes on after its deadline: a guard knows that the machine's boot takes longer. That time does not count as working time. */
+/**
+ * Returns the reason to keep waiting after the deadline, if a guard knows that the machine's boot takes longer. The extra time does not
+ * count as working time.
+ */
 export async function bootDelay(context: RunContext, step: string): Promise<string | undefined> {
   const { journal, name, runtime } = context;
   if (!journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon")) return undefined;
@@ -135,9 +138,8 @@ export async function probeOnce<Result>(
 export const isOutage = (error: unknown): boolean => error instanceof DeviceError && error.code === "LO_CLUSTER_UNREACHABLE";
 
 /**
- * Why the cluster is unreachable, if that is what the error says and the run has already acted. The run's waits are then paused, because a
- * machine that cannot be seen to return may well have returned. A run that has not acted yet may simply fail, unless the API
- * is only busy.
+ * Returns the text of an error that says the cluster is unreachable, if the run has already acted. The run's waits are then paused, because
+ * the machine may have returned although that cannot be seen. A run that has not acted yet may simply fail, unless the API is only busy.
  */
 export function outage({ journal }: RunContext, error: unknown): string | undefined {
   if (!isOutage(error)) return undefined;
@@ -145,12 +147,12 @@ export function outage({ journal }: RunContext, error: unknown): string | undefi
   return journal.entries.some(({ is }) => is === "intent" || is === "obliged" || is === "inherited") ? explain(error) : undefined;
 }
 
-/** How long work may go on after its run was asked to finish. That is enough for a write that is on its way. */
+/** How long work may continue after its run was asked to finish. This is enough for a write that is in flight. */
 const lastMomentMs = 2000;
 
 /**
- * Waits for work that changes no machine, unless the run is asked to finish. Then the work gets a last moment, its signal aborts, and the
- * run ends without it, even if it ignores the signal. So no drain, read or guard keeps a machine from a stronger order.
+ * Waits for work that changes no machine. If the run is asked to finish, the work gets `lastMomentMs` more. Then its signal aborts and the
+ * run ends, even if the work ignores the signal. So no drain, read or guard can keep a machine from a request with higher priority.
  */
 export async function unlessEnded<Result>(context: RunContext, work: (leftBehind: AbortSignal) => Promise<Result>): Promise<Result> {
   const { control, runtime } = context;
@@ -159,7 +161,7 @@ export async function unlessEnded<Result>(context: RunContext, work: (leftBehind
   let timer: AbortController | undefined;
   const leave = () => {
     const end = new RunEnd(control.ended ?? { kind: "stopped" });
-    // In this order: work that swallows the abort must not return a made-up result.
+    // Reject before aborting, so that work that swallows the abort cannot return a made-up result.
     reject(end);
     leftBehind.abort(end);
   };
@@ -176,13 +178,13 @@ export async function unlessEnded<Result>(context: RunContext, work: (leftBehind
 }
 
 interface SlotUse {
-  /** Is done in the slot, before the time counts. */
+  /** Runs in the slot before the work, and does not count against the time limit. */
   readonly first?: (() => Promise<void>) | undefined;
   /** See `withSlot`. */
   readonly isPartOfWait?: boolean;
 }
 
-/** Waits for a slot and does work that changes no machine, within `ms` and `unlessEnded`. */
+/** Waits for a slot, then does work that changes no machine. The work is limited to `ms`, and is abandoned as `unlessEnded` describes. */
 export function inSlot<Result>(
   context: RunContext,
   ms: number,
@@ -200,8 +202,8 @@ export function inSlot<Result>(
 }
 
 /**
- * Runs `work` with a signal that aborts after `ms`, with `leftBehind`, or when the run must stop here. Rejects after `ms` even if `work`
- * ignores the signal.
+ * Runs `work` with a signal that aborts after `ms`, when `leftBehind` aborts, or when this worker must stop executing the run. Rejects
+ * after `ms` even if `work` ignores the signal.
  */
 export async function withinTime<Result>(
   context: RunContext,
@@ -262,9 +264,10 @@ export async function retryStore<Result>(
 }
 
 /**
- * Retries until `work` succeeds. Unlike `retryStore`, it does not stop when the run is ended, because the work must be done however it ends.
+ * Retries until `work` succeeds. Unlike `retryStore`, this continues when the run is ended, because the work is needed however the run
+ * ends.
  *
- * @param trouble what is logged if the first attempt fails
+ * @param trouble the text that is logged if the first attempt fails
  */
 export async function persist<Answer>(context: RunContext, trouble: string, work: () => Promise<Answer>): Promise<Answer> {
   const { clock, log } = context.runtime;

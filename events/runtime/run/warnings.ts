@@ -10,7 +10,7 @@ import type { StepMemory } from "./step-memory.ts";
 const maxPerFunction = 10;
 const maxTextLength = 500;
 
-/** What the checks around a site's handler need from one pass of its run. */
+/** Creates the `HandlerChecks` for one pass of a site's handler. */
 export function handlerChecks(memory: StepMemory): HandlerChecks {
   const { context } = memory;
   const { control, name, runtime } = context;

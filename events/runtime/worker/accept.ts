@@ -18,11 +18,11 @@ import { takeEffect } from "../take-effect.ts";
 export interface Accepted {
   readonly id: string;
   readonly position: number;
-  /** The runs it starts, or has started. */
+  /** The runs that the event starts, or has started. */
   readonly runs: readonly string[];
   /** The event was accepted before, so nothing new starts. */
   readonly repeated: boolean;
-  /** What a person's order waits for now, with the command that ends the wait. Absent if it waits for nothing. */
+  /** The reasons why an operator's request has to wait, with the commands that end the wait. Absent if the request does not wait. */
   readonly waits?: readonly string[];
 }
 
@@ -70,7 +70,7 @@ export async function accept(
   if (repeated) return { id, position: 0, runs, repeated };
 
   await refuseHalfInstalled(runtime, definition, key, valid);
-  // A release that is sent again because nobody answered must not release what was set in the meantime.
+  // If a sender repeats a release because it got no response, the release must not remove a hold or freeze that was set in the meantime.
   const release =
     incoming.id !== undefined && releases.includes(definition.type) && !shadowsBuiltin(definition) ? stableId(source, id) : undefined;
   const asOf = release && (await runtime.settings.releaseBegins(release, runtime.clock.now()));
@@ -91,7 +91,8 @@ export async function accept(
       },
     })
     .catch(async (error: unknown) => {
-      // The sender is told that the order failed, so it must not stay in the ledger. If this fails too, `sweepOrders` reverts it later.
+      // The sender is told that the request failed, so its desired power state must not stay in the ledger. If the revert fails too,
+      // `sweepOrders` does it later.
       if (definition.intends) await revertUnstored(runtime, key, id).catch(() => undefined);
       throw error;
     });
@@ -102,7 +103,7 @@ export async function accept(
 
 const releases: readonly string[] = [holdReleased.type, freezeReleased.type];
 
-/** Why the runs of an order will not start immediately: everything is frozen, or another run holds the machine. */
+/** Explains why the runs of a request will not start immediately: all actions are frozen, or another run holds the machine. */
 async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], event: StoredCloudEvent): Promise<string[]> {
   const machine = event.subject;
   const acting = specs.filter((spec) => machineOf(spec, machine) !== undefined);
@@ -141,7 +142,7 @@ async function isKnown(
   return (await bus.since(definition, key, 0)).some(({ event }) => event.id === id && event.source === source);
 }
 
-/** A pause with a typo would stop nothing. */
+/** Refuses an unknown function id, because a pause with a typo would stop nothing. */
 function requireFunction({ specs }: Pick<BaseContext, "specs">, id: string): void {
   if (specs.some((spec) => spec.id === id)) return;
   throw new LightsoutError("LO_EVENT_INVALID", `no function has the id ${JSON.stringify(id)}`, {
@@ -161,13 +162,16 @@ function refusePast(runtime: Pick<BaseContext, "clock">, data: unknown): void {
 /** How an operator sends an event, for the hints of errors. */
 const asOperator = "with a token over HTTP (POST /v1/events), or with the lightsout command";
 
-/** Returns a field of `data` that a hint may not have: it would claim that a person confirmed it, or that Lightsout saw the loss itself. */
+/**
+ * Returns a field of `data` that an external event must not set. Such a field would claim that an operator confirmed the request, or that
+ * Lightsout itself found the machine unresponsive.
+ */
 export function reservedField(type: string, data: unknown): string | undefined {
   const reserved = ["confirm", ...(type === nodeLost.type ? ["incident", "round", "openedAt"] : [])];
   return reserved.find((field) => (data as Record<string, unknown>)[field] !== undefined);
 }
 
-/** Throws `LO_EVENT_FORBIDDEN` if the data of a hint has a reserved field. */
+/** Throws `LO_EVENT_FORBIDDEN` if the data of an external event has a reserved field. */
 export function refuseReserved(type: string, data: unknown): void {
   const field = reservedField(type, data);
   if (field === "confirm") {

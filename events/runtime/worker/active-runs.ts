@@ -39,12 +39,12 @@ export interface ActiveRuns {
   /** The runs that an event with this subject concerns: those with that key, or the run with that id. */
   about(subject: string): readonly ActiveRun[];
   /**
-   * Takes a run and executes it, after `first`. Does nothing if this worker already has the run. Resolves when the run is in the index;
+   * Takes a run and executes it, after `prepare`. Does nothing if this worker already has the run. Resolves when the run is in the index;
    * rejects if the run is given up before that.
    */
-  take(spec: FunctionSpec, found: StoredRun, first: (one: ActiveRun) => Promise<void>): Promise<void>;
+  take(spec: FunctionSpec, found: StoredRun, prepare: (activeRun: ActiveRun) => Promise<void>): Promise<void>;
   /** Continues a parked run if it was ended, or if a person has decided about its act. */
-  applyDecision(one: ActiveRun): void;
+  applyDecision(activeRun: ActiveRun): void;
   /** Wakes the runs of one key. */
   wake(key: string): void;
   /** Wakes all runs. Several calls in quick succession wake them only once. */
@@ -62,68 +62,68 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
   const byKey = new Map<string, Set<ActiveRun>>();
   let waking = false;
 
-  const keep = (one: ActiveRun): void => {
-    const { key, run } = one.context.name;
-    byRun.set(run, one);
+  const keep = (activeRun: ActiveRun): void => {
+    const { key, run } = activeRun.context.name;
+    byRun.set(run, activeRun);
     const same = byKey.get(key) ?? new Set();
-    byKey.set(key, same.add(one));
+    byKey.set(key, same.add(activeRun));
   };
-  const letGo = (one: ActiveRun): void => {
-    const { key, run } = one.context.name;
-    if (byRun.get(run) === one) byRun.delete(run);
+  const letGo = (activeRun: ActiveRun): void => {
+    const { key, run } = activeRun.context.name;
+    if (byRun.get(run) === activeRun) byRun.delete(run);
     const same = byKey.get(key);
-    same?.delete(one);
+    same?.delete(activeRun);
     if (same?.size === 0) byKey.delete(key);
   };
 
-  /** Executes a run, after `first`. Only one execution appends to its journal at a time. */
-  const execute = (one: ActiveRun, first: () => Promise<unknown>): void => {
-    one.executing ??= (async () => {
-      const left = await first().then(
-        () => executeRun(one.context),
+  /** Executes a run, after `prepare`. Only one execution appends to its journal at a time. */
+  const execute = (activeRun: ActiveRun, prepare: () => Promise<unknown>): void => {
+    activeRun.executing ??= (async () => {
+      const left = await prepare().then(
+        () => executeRun(activeRun.context),
         (error): RunLeft => {
-          if (error instanceof RunLostError && !one.context.control.signal.aborted) return "taken";
+          if (error instanceof RunLostError && !activeRun.context.control.signal.aborted) return "taken";
           if (!(error instanceof RunLostError))
-            runtime.log.note("error", `this instance stopped working on run ${one.context.name.run}: ${explain(error)}`);
+            runtime.log.note("error", `this instance stopped working on run ${activeRun.context.name.run}: ${explain(error)}`);
           return "let-go";
         },
       );
-      await forgetExecuting(one.context);
-      await one.flushed();
-      one.executing = undefined;
+      await forgetExecuting(activeRun.context);
+      await activeRun.flushed();
+      activeRun.executing = undefined;
       if (left === "let-go") orphans.request();
-      if (left !== "parked") letGo(one);
-      else if (isParked(one.context.journal.entries)) applyDecision(one);
-      else execute(one, async () => undefined);
+      if (left !== "parked") letGo(activeRun);
+      else if (isParked(activeRun.context.journal.entries)) applyDecision(activeRun);
+      else execute(activeRun, async () => undefined);
       return left;
     })();
   };
 
-  const applyDecision = (one: ActiveRun): void => {
-    const { journal, control } = one.context;
+  const applyDecision = (activeRun: ActiveRun): void => {
+    const { journal, control } = activeRun.context;
     const parked = journal.entries.findLast((entry) => entry.is === "parked");
     if (parked?.is !== "parked" || !isParked(journal.entries)) return;
-    const word = one.decisions.find(
+    const word = activeRun.decisions.find(
       (item, index) =>
         item.position > parked.position &&
         item.event.data.step === parked.step &&
         // The same event, sent again, does not count for a later act.
-        !one.decisions.slice(0, index).some(({ event: { id, source } }) => id === item.event.id && source === item.event.source),
+        !activeRun.decisions.slice(0, index).some(({ event: { id, source } }) => id === item.event.id && source === item.event.source),
     );
-    if (control.ended) execute(one, async () => undefined);
+    if (control.ended) execute(activeRun, async () => undefined);
     else if (word) {
-      execute(one, () => journal.append({ is: "word", step: parked.step, word: word.event.data.word, ...senderOf(word.event) }));
+      execute(activeRun, () => journal.append({ is: "word", step: parked.step, word: word.event.data.word, ...senderOf(word.event) }));
     }
   };
 
   const all = () => [...byRun.values()];
   const drop = () => {
-    for (const one of all()) {
-      one.context.control.abort.abort();
+    for (const activeRun of all()) {
+      activeRun.context.control.abort.abort();
       // A run that waits for its machine does not notice that it has lost its journal. Without this end it could claim the machine although
       // the run has already ended on another worker.
-      one.context.control.end({ kind: "stopped" });
-      letGo(one);
+      activeRun.context.control.end({ kind: "stopped" });
+      letGo(activeRun);
     }
   };
   return {
@@ -134,36 +134,36 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
     },
     applyDecision,
     drop,
-    async take(spec, found, first) {
-      const one = byRun.has(found.run) ? undefined : activeRunOf(runtime, runs, spec, found);
-      if (!one) return;
-      keep(one);
-      execute(one, () => first(one));
-      await one.listed;
+    async take(spec, found, prepare) {
+      const activeRun = byRun.has(found.run) ? undefined : activeRunOf(runtime, runs, spec, found);
+      if (!activeRun) return;
+      keep(activeRun);
+      execute(activeRun, () => prepare(activeRun));
+      await activeRun.listed;
     },
     wake(key) {
-      for (const one of byKey.get(key) ?? []) one.context.control.wake();
+      for (const activeRun of byKey.get(key) ?? []) activeRun.context.control.wake();
     },
     wakeAll() {
       if (waking) return;
       waking = true;
       queueMicrotask(() => {
         waking = false;
-        for (const one of all()) one.context.control.wake();
+        for (const activeRun of all()) activeRun.context.control.wake();
       });
     },
     async release() {
-      for (const one of all()) {
-        one.context.control.end({ kind: "stopped" });
+      for (const activeRun of all()) {
+        activeRun.context.control.end({ kind: "stopped" });
         // A parked run is not being executed, so it must be ended here.
-        applyDecision(one);
+        applyDecision(activeRun);
       }
-      await Promise.all(all().map((one) => one.executing));
+      await Promise.all(all().map((activeRun) => activeRun.executing));
       drop();
     },
     async idle() {
       for (;;) {
-        const executing = all().flatMap((one) => one.executing ?? []);
+        const executing = all().flatMap((activeRun) => activeRun.executing ?? []);
         if (executing.length === 0) return;
         await Promise.all(executing);
       }

@@ -10,7 +10,7 @@ import type { BaseContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { createLoopLimits } from "./loop-limits.ts";
 
-/** Whether an event starts a run of the function. Its own end does not, nor does the end of a run that did nothing. */
+/** Whether an event starts a run of the function. The end of one of the function's own runs does not, nor does the end of an idle run. */
 export function triggers(spec: FunctionSpec, event: StoredCloudEvent): boolean {
   if (!isEventOf(spec.on, event)) return false;
   if (spec.on !== runFinished && spec.on !== runParked) return true;
@@ -18,7 +18,10 @@ export function triggers(spec: FunctionSpec, event: StoredCloudEvent): boolean {
   return ended.function !== spec.id && !ended.idle;
 }
 
-/** Says what blocks a new run, if anything. A blocked run still gets a journal, because senders and parent runs wait for its result. */
+/**
+ * Returns the reason why a new run is blocked, if it is. A blocked run still gets a journal, because senders and parent runs wait for its
+ * result.
+ */
 export type Admission = (spec: FunctionSpec, event: StoredCloudEvent) => Promise<Blocked | undefined>;
 
 export function createAdmission(runtime: BaseContext, machines: number): Admission {
@@ -32,8 +35,9 @@ export function createAdmission(runtime: BaseContext, machines: number): Admissi
 }
 
 /**
- * Work that Lightsout starts for a machine, such as a recovery or a part of a rollout, is still needed after a pause, and checks the
- * machine again first. A request would be out of date.
+ * Whether a run waits for its paused function to be resumed, instead of being refused. Work that Lightsout starts for a machine, such as a
+ * recovery or a part of a rollout, is still needed after the pause, and checks the machine again first. A direct request would be out of
+ * date.
  */
 function outlastsPause({ acts }: FunctionSpec, { lsactor, lsapproved, lsauto, lschain }: StoredCloudEvent): boolean {
   if (acts.length === 0) return false;

@@ -23,7 +23,7 @@ export const intakeConsumers = Object.entries(concurrency).map(([lane, atOnce]) 
 }));
 
 /**
- * Starts a run for each stored event and each function that listens to it. An event is settled only when all its runs have started. An
+ * Starts a run for each stored event and each function that listens to it. An event is acknowledged only when all its runs have started. An
  * event that cannot be read becomes a dead letter with the reason.
  */
 export async function startIntake(parts: WorkerParts): Promise<Stop> {
@@ -51,7 +51,8 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
   await leased();
   const start = (spec: FunctionSpec): Promise<void> =>
     begin(parts, spec, item).catch((error: unknown) => {
-      // The run may have been listed again after its end. If another worker has settled the event, only a search removes that entry.
+      // The run may have been added to the index again after its end. If another worker has acknowledged the event, only an orphan scan
+      // removes that entry.
       parts.orphans.request();
       throw error;
     });
@@ -60,7 +61,7 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
 
 /**
  * Starts a run: writes an index entry and the first entry of the run's journal, which must be empty. Resolves when both are durable,
- * whether this worker wrote them or another. Only then is the event settled, so no started run can be lost: if the event is delivered
+ * whether this worker wrote them or another. Only then is the event acknowledged, so no started run can be lost: if the event is delivered
  * again, missing writes are repeated.
  *
  * A run that acts is in the index before its journal begins, because guards read the index. A run that does not act is usually quick, so it

@@ -13,7 +13,7 @@ export interface WorkerLease {
   /**
    * Takes the first lease. Rejects when the store does not answer.
    *
-   * @param onLost called at each loss, before a new lease is requested, because other workers may now take over every run
+   * @param onLost called whenever the lease is lost, before a new one is requested, because other workers may now take over every run
    */
   begin(onLost: () => void): Promise<void>;
   /** Resolves immediately while the worker holds a lease. After a loss, resolves when it holds the next one or has ended. */

@@ -1,4 +1,4 @@
-// Detects loops of functions. Rates are counted in memory, so each instance has its own.
+// Detects loops of functions. Rates are counted in memory, so each Lightsout instance counts separately.
 
 import { recoveriesRequested } from "../../catalogue/node.ts";
 import { batteryBackRequested, batteryOffRequested } from "../../catalogue/power.ts";
@@ -12,15 +12,21 @@ import { isBuiltinThat } from "../../shadowing.ts";
 import type { BaseContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 
-/** Consecutive runs of under a minute: if an event keeps coming back, and otherwise in a small fleet. */
+/**
+ * The longest allowed chain of runs that each last under a minute. `repeating` applies if the same event keeps coming back. `any` applies
+ * to every loop, and is raised for a large fleet.
+ */
 const maxDepth = { repeating: 32, any: 1000 };
-/** An event that a function has received this often in one chain is more than a retry or a duplicate in a list. */
+/** If a function receives the same event this often in one chain, a retry or a duplicate in a list no longer explains it. */
 const maxRepeats = 8;
-/** Forgetting the counted events only delays the end of a loop. */
+/** The repeat counts are cleared when there are this many. That only delays the detection of a loop. */
 const maxCounted = 20_000;
-/** Runs per minute of one function: in the branches of one loop, for one key, and for all keys of a small fleet. */
+/**
+ * The most runs per minute of one function: in the branches of one loop, for one key, and for all keys. `total` is raised for a large
+ * fleet.
+ */
 const maxRate = { loop: 100, key: 300, total: 600 };
-/** The total may be exceeded for fewer minutes than this, because a burst is no loop. */
+/** Runs are blocked only when the total rate has been exceeded for this many minutes, because a short burst is not a loop. */
 const sustainedMinutes = 3;
 /** A loop that exceeded its rate stays stopped for this long, so that its slow branches end too. */
 const stoppedMinutes = 24 * 60;
@@ -28,7 +34,7 @@ const stoppedMinutes = 24 * 60;
 const otherVital: readonly string[] = [recoveriesRequested.type, batteryOffRequested.type, batteryBackRequested.type];
 const isVital = ({ on }: FunctionSpec): boolean => isBuiltinThat((type) => isRecovery(type) || otherVital.includes(type), on);
 
-/** Counts a run, and says why it must not start if it continues a loop. */
+/** Counts a run. If the run continues a loop, returns the reason why it must not start. */
 export type LoopLimits = (spec: FunctionSpec, event: StoredCloudEvent) => Blocked | undefined;
 
 export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "specs">, machines: number): LoopLimits {
@@ -60,7 +66,7 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
     const isTooFast = rates.countBranch(`loop/${id}`, depth, maxRate.loop, stoppedMinutes) > 0;
     return isTooFast ? `it started more than ${maxRate.loop} runs in a minute` : undefined;
   };
-  /** A loop through HTTP or NATS loses its chain, so only its rate shows. */
+  /** A loop that passes through HTTP or NATS loses its chain, so it can be detected only by its rate. */
   const judgeRate = (id: string, key: string): string | undefined => {
     if (rates.count(`key/${id}/${key}`, maxRate.key, 0) > 0) return `it received more than ${maxRate.key} events about ${key} in a minute`;
     const isSustained = rates.count(`total/${id}`, maxTotal, 1) >= sustainedMinutes;
@@ -70,7 +76,8 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
   return (spec, event) => {
     const links = linksOf(event);
     const lastRun = links.findIndex((link) => link.function === spec.id);
-    // Only a site's function that has caused such an event itself can be refused. The built-in one still gets the event.
+    // Recoveries and battery events are too important to block. The exception is a site's function that has caused such an event itself.
+    // The built-in function still gets the event.
     if (isVital(spec) && !(spec.own && lastRun >= 0)) return undefined;
     if (lastRun >= 0) {
       const loop = links.slice(lastRun);
@@ -78,7 +85,7 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
       const why = judgeRepeat(loop, event);
       return why ? { reason: `stopped the loop ${[...ids, spec.id].join(" → ")}: ${why}`, loop: ids } : undefined;
     }
-    // What a run fans out to, such as the machines of a rollout, is not counted.
+    // Events that a run fans out, such as one for each machine of a rollout, do not count towards the rate.
     const isFresh = links.length <= (spec.on === runFinished ? 1 : 0);
     const why = spec.own && isFresh && judgeRate(spec.id, event.subject);
     return why ? { reason: `${spec.id} may be in a loop: ${why}`, loop: [...links.map((link) => link.function), spec.id] } : undefined;
@@ -86,9 +93,12 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
 }
 
 interface Rates {
-  /** Counts one run. Returns in how many minutes `key` has exceeded `max`. That is forgotten after `keepMinutes` without an excess. */
+  /**
+   * Counts one run. Returns the number of minutes in which `key` has exceeded `max`. That number is reset after `keepMinutes` without an
+   * excess.
+   */
   count(key: string, max: number, keepMinutes: number): number;
-  /** Like `count`, but a run that is deeper than all before it is free. So a chain that does not branch may be fast. */
+  /** Like `count`, but does not count a run that is deeper than all runs before it, so a chain that does not branch has no rate limit. */
   countBranch(key: string, depth: number, max: number, keepMinutes: number): number;
 }
 

@@ -6,16 +6,16 @@ import type { OrphanScan } from "./orphan-scan.ts";
 /** For each function, the functions that it takes a machine over from. */
 export type PrecedenceTable = Readonly<Record<string, readonly string[]>>;
 
-/** @deprecated Use `RuntimeContext`. This is that context, with the names of the first release beside today's. */
+/** @deprecated Use `RuntimeContext`. This is that context, with the names of the first release in addition to the current ones. */
 export interface Office extends RuntimeContext {
-  /** Has the rows of the table, if the worker was given one. */
+  /** If the worker was given a precedence table, the rows of the table are properties of this function. */
   readonly precedence: Precedence & PrecedenceTable;
   readonly search: { wanted(): void; saw(worker: string): void; starts(living: ReadonlySet<string>): boolean };
   readonly watch: SharedTimer;
   readonly telling: SharedTimer;
 }
 
-/** The precedence that a table describes. It keeps the table's rows as its properties. */
+/** Converts a precedence table to a function. The function keeps the table's rows as its properties. */
 export function precedenceOf(table: PrecedenceTable): Precedence {
   const precedence: Precedence = (by, holder) => table[by.function]?.includes(holder.function) ?? false;
   return Object.defineProperties(precedence, Object.getOwnPropertyDescriptors(table));

@@ -19,7 +19,7 @@ export interface OrphanScan {
   readonly changes: Input;
 }
 
-/** How often the index is searched at least. */
+/** The longest time between two searches of the index. */
 export const searchEveryMs = 300_000;
 
 export function createOrphanScan(clock: Clock): OrphanScan {

@@ -91,16 +91,16 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     }
     writing = undefined;
   };
-  const now = () => {
+  const writeNow = () => {
     cancelDelay?.();
     cancelDelay = undefined;
     writing ??= write();
   };
-  const soon = () => {
+  const writeSoon = () => {
     if (cancelDelay) return;
     let waited = false;
     cancelDelay = runtime.indexTimer.join(() => {
-      if (waited) now();
+      if (waited) writeNow();
       waited = true;
     });
   };
@@ -108,11 +108,11 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
   return {
     show(state) {
       next = state;
-      if (state.status === "running") soon();
-      else now();
+      if (state.status === "running") writeSoon();
+      else writeNow();
     },
     async flushed() {
-      if (next) now();
+      if (next) writeNow();
       await writing;
       inIndex.reject(new RunLostError(name.run));
     },
@@ -124,8 +124,8 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
 const atOnce = 32;
 
 /**
- * If the index was lost, adds the runs that are only in their journals. Skips what is left of purged journals. A run that has ended is
- * listed as finished only if everything that follows its end was done. Otherwise it is listed as queued, so that a worker does the rest.
+ * If the index was lost, adds the runs that exist only in their journals. Skips the last entries of purged journals. A run that has ended
+ * is listed as finished only if its `epilogue` was completed. Otherwise it is listed as queued, so that a worker completes the epilogue.
  */
 export async function rebuildIndex(runtime: Pick<RuntimeContext, "bus" | "clock" | "store">, runs: Runs): Promise<void> {
   if (!(await runs.isIncomplete())) return;
@@ -147,7 +147,7 @@ export async function rebuildIndex(runtime: Pick<RuntimeContext, "bus" | "clock"
   await runs.complete();
 }
 
-/** Builds a run's summary from its journal alone. Returns `undefined` for what is left of a purged journal. */
+/** Builds a run's summary from its journal alone. Returns `undefined` if the journal was purged. */
 export async function summaryFromJournal(
   runtime: Pick<RuntimeContext, "bus" | "clock" | "store">,
   subject: string,

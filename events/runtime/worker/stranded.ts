@@ -17,7 +17,7 @@ const attentionId = (run: string) => problemId({ kind: "stranded", subject: run 
 
 /**
  * Handles a run that has no worker and that this worker cannot execute, because the run's function was removed or belongs to another
- * version. The run keeps its machine, so people are told how to end the run. When they do, it is ended here.
+ * version. The run keeps its machine, so operators are told how to cancel the run. When they do, this function ends the run.
  *
  * @param why the reason why no worker can take the run
  */

@@ -52,7 +52,7 @@ export function takeoverController(parts: WorkerParts, times: LeaseTimes): Contr
       isCritical: true,
       everyMs: times.heartbeatMs,
       gatherMs: 0,
-      // A lease expires only if it is checked without a gap.
+      // A lease is seen to expire only if it is checked without a gap, so a failed round is retried at the same interval.
       retryMs: times.heartbeatMs,
       async reconcile({ progress }): Promise<number> {
         try {
@@ -83,7 +83,7 @@ async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => vo
     if (found && found.status !== "finished") await takeOver(parts, run, found.subject, orphaned);
   }
   if (!orphans.isDue(living)) return living;
-  // Runs are taken one by one, and a recovery must not wait for thousands of a site's own.
+  // Runs are taken over one by one, so the runs of added functions come last. A recovery must not wait behind thousands of them.
   const added = new Set(runtime.specs.flatMap(({ id, own }) => (own === "added" ? id : [])));
   const open = (await runs.open()).toSorted((one, other) => Number(added.has(one.function)) - Number(added.has(other.function)));
   for (const { run, subject } of open) {
@@ -118,17 +118,17 @@ async function takeOver(
   const { entries, last } = await readJournal(store, subject);
   const started = entries[0];
   if (started?.is !== "started" || active.has(run)) return;
-  // A delayed worker has listed the run again after its end.
+  // A delayed worker has added the run to the index again after the run ended.
   if (isFinished(entries) && (await runs.hasFinished({ key: started.key, run }))) return runs.drop(run);
   const spec = specs.find((item) => item.id === started.function);
   const victim = ownerOf(entries) ?? "";
-  const unable = !spec || entries.some((entry) => entry.v > journalFormat);
+  const isStranded = !spec || entries.some((entry) => entry.v > journalFormat);
   if (!(isReleased(entries) || (await orphaned(victim))) || halted.aborted) {
     // The worker that owns the run now may know its function.
-    if (unable) await forgetStranded(runtime, run);
+    if (isStranded) await forgetStranded(runtime, run);
     return;
   }
-  if (unable) {
+  if (isStranded) {
     const why = spec ? "its journal has a newer format" : `function ${started.function} is not installed`;
     return handleStranded(runtime, runs, { run, subject, entries, last }, why, halted).catch((error) => {
       // Another worker took the run first.

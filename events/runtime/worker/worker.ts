@@ -58,13 +58,16 @@ export interface WorkerOptions {
   readonly explainOutage?: RuntimeContext["explainOutage"];
   readonly notify?: RuntimeContext["notify"];
   readonly log?: RuntimeLog;
-  /** How many runs may work at the same time; default 32. Each of a site's functions has as many. Operators' runs do not count. */
+  /**
+   * How many runs may work at the same time; default 32. Each of a site's functions has its own limit of this size. Operators' runs do not
+   * count.
+   */
   readonly slots?: number;
   readonly approvers?: string;
   /** Which kinds of plans need a second person's approval; default none. */
   readonly approvals?: Approvals;
   readonly leases?: LeaseTimes;
-  /** What the worker's lease says about the machines that it knows. */
+  /** The information about the worker's machines that is published in its lease. */
   readonly machines?: KnownMachines;
   /** Overrides the default times for which finished runs and dead letters are kept. */
   readonly keep?: Partial<Retention>;
@@ -77,10 +80,10 @@ export interface GuardSources {
   readonly runs: Runs;
 }
 
-/** The part of a worker that needs no ports. Ports that read the fleet picture or send events are created over it. */
+/** The part of a worker that needs no ports. Ports that read the fleet picture or send events are built on this part. */
 export interface WorkerBase {
   readonly runtime: BaseContext;
-  /** Throws if `accept` would refuse an event because of what it names. */
+  /** Throws if `accept` would refuse an event because of its data, such as an unknown machine. */
   readonly check: BaseOptions["check"];
   accept(incoming: Incoming): Promise<Accepted>;
 }
@@ -129,10 +132,10 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
   return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
 }
 
-/** Creates a worker whose ports need nothing of it. */
+/** Creates a worker in one step. Use this if the ports do not depend on the worker's base. */
 export const createWorker = (options: BaseOptions & WorkerOptions): Worker => createWorkerOn(createWorkerBase(options), options);
 
-/** Creates the worker of a base. It is not started. */
+/** Creates a worker on a base from `createWorkerBase`, without starting it. */
 export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker {
   const { store, clock, secrets } = base.runtime;
   const { log: output = silent, leases = leaseTimes } = options;
@@ -207,7 +210,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
       stops.push(await store.kv.watch("leases", orphans.saw));
       await rebuildIndex(runtime, runs);
       const keep = { ...defaultRetention, ...options.keep };
-      // A stop does not wait for these, because they may be waiting for the store.
+      // `stop` does not wait for these controllers, because they may be waiting for the store.
       for (const controller of [takeoverController(parts, leases), cleanupController(runtime, runs, keep)])
         if (!halted.signal.aborted) halted.signal.addEventListener("abort", runController(runtime, controller));
       stops.push(await startIntake(parts));
@@ -216,7 +219,8 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
       halted.abort();
       await Promise.all(stops.map((stop) => stop()));
       stops = [];
-      // A step such as a drain may go on for minutes, and a stronger order must still reach its run.
+      // Signals are stopped only after the runs are released. A step such as a drain may continue for minutes, and a request with higher
+      // priority must still reach its run.
       await active.release();
       await stopSignals?.();
       stopSignals = undefined;
