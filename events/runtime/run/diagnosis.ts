@@ -9,7 +9,8 @@ const explainMs = 20_000;
 /** Adds to a failed run's reason why its machine is not in service, if the run has restarted the machine or was meant to bring it back. */
 export async function withDiagnosis(context: RunContext, end: End): Promise<End> {
   const { journal, name, runtime, spec } = context;
-  const [machine, { explainOutage }] = [machineOf(spec, name.key), runtime];
+  const machine = machineOf(spec, name.key);
+  const { explainOutage } = runtime;
   if (end.kind !== "finish" || end.status !== "failed" || machine === undefined || !explainOutage) return end;
   if (spec.aim !== "on" && !lastDisruption(journal.entries)) return end;
   const why = await withinTime(context, explainMs, (signal) => explainOutage(machine, signal)).catch(() => undefined);

@@ -28,7 +28,8 @@ export async function emitEvent(
   const { name, position, runtime } = context;
   // An event that will be refused must not take effect.
   const { key, data: valid } = await validEvent(event, data);
-  const [id, source] = [stableId(name.run, step), sourceOfRun(runtime.site, name.run)];
+  const id = stableId(name.run, step);
+  const source = sourceOfRun(runtime.site, name.run);
   const { actor, provenance: inherited } = emittedBy(context);
   const changed = isAdded(context.spec) ? changedAt(context) : undefined;
   const provenance = {

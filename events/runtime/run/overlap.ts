@@ -29,7 +29,8 @@ export async function skipIfRunning(context: RunContext): Promise<void> {
 /** Registers the run as open, or returns the id of the open run that it must be skipped for. */
 async function register({ event, journal, name, runtime, spec }: RunContext): Promise<string | undefined> {
   const { clock, site, store } = runtime;
-  const [records, key] = [recordsOf(runtime), keyOf(spec, name)];
+  const records = recordsOf(runtime);
+  const key = keyOf(spec, name);
   const ended = new Set<string>();
   for (const { run } of (await records.get(key))?.value.uses ?? []) {
     const last = (await store.log.last("journal", journalSubject(spec.id, run)))?.data as Entry | undefined;

@@ -46,7 +46,8 @@ export async function originOf({ event, journal, runtime, spec }: RunContext): P
 
 /** Returns the `started` entry of the run that emitted this run's event. */
 export async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
-  const [run, id] = [runOfSource(site, event.source), functionsIn(event).at(-1)];
+  const run = runOfSource(site, event.source);
+  const id = functionsIn(event).at(-1);
   const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
   const entry = record?.data as unknown as Entry | undefined;
   return entry?.is === "started" ? entry : undefined;

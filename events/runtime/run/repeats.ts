@@ -51,7 +51,8 @@ export async function noteAnswered(
   machine: string,
   entries: readonly Entry[],
 ): Promise<void> {
-  const [started, finished] = [entries[0], entries.at(-1)];
+  const started = entries[0];
+  const finished = entries.at(-1);
   const spec = specs.find(({ id }) => id === name.function);
   if (!spec || started?.is !== "started" || finished?.is !== "finished" || finished.code === "needless") return;
   const requester = watchedRequester(spec, started.event, specs);

@@ -34,7 +34,8 @@ export interface StepMemory {
  */
 function indexSteps(journal: Pick<Journal, "entries">): (step: string, isLasting?: boolean) => Entry[] {
   const positions = new Map<string, number[]>();
-  let [indexed, firstReplayed] = [0, 0];
+  let indexed = 0;
+  let firstReplayed = 0;
   return (step, isLasting = false) => {
     const { entries } = journal;
     for (; indexed < entries.length; indexed += 1) {
