@@ -7,13 +7,13 @@ import { isInGroup, type Order, type PoolState, providerIdOf, statusesIn, wakeab
 /** The ports that the calls of cluster-autoscaler use. */
 export type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
-/** Changes the orders of a pool, or throws `RefusedError`. It is called again if another writer was first. */
+/** Changes the requests of a pool, or throws `RefusedError`. It is called again after a write conflict. */
 export type Edit = (orders: Map<string, Order>) => void;
 
-/** Keeps the record of a pool's orders small. cluster-autoscaler asks for 1,000 at most by default. */
+/** Keeps the record of a pool's requests small. cluster-autoscaler asks for 1,000 machines at most by default. */
 const maxOrders = 2000;
 
-/** Orders `count` more sleepers to wake. */
+/** Requests the wake of `count` more sleeping machines. */
 export function addWakes(seen: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
   const { fleet, pool } = seen;
   return (orders) => {
@@ -31,8 +31,8 @@ export function addWakes(seen: Omit<PoolState, "orders">, count: number, ports: 
 }
 
 /**
- * Takes back up to `count` wakes: those that have failed, then those without a Node, then the others. It never refuses, and takes back
- * other people's wakes too, because cluster-autoscaler scales no pool until the size that it expects is reported.
+ * Withdraws up to `count` wakes: those that have failed, then those without a Node, then the others. It never refuses, and also withdraws
+ * wakes that cluster-autoscaler did not request, because cluster-autoscaler scales no pool until the size that it expects is reported.
  */
 export function withdrawWakes(seen: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
   return (orders) => {
@@ -43,7 +43,9 @@ export function withdrawWakes(seen: Omit<PoolState, "orders">, count: number, po
   };
 }
 
-/** Orders the machines of these Nodes to sleep, or takes back their wakes. Refuses a machine that has left its group during the drain. */
+/**
+ * Requests that the machines of these Nodes sleep, or withdraws their wakes. Refuses a machine that has left its group during the drain.
+ */
 export function removeNodes(seen: Omit<PoolState, "orders">, nodes: readonly NodeName[], ports: Scaling): Edit {
   const { fleet, pool } = seen;
   const members = membersNamed(nodes, pool, ports.inventory.site);
@@ -80,7 +82,7 @@ function membersNamed(nodes: readonly NodeName[], pool: Pool, site: string): Mem
 const isGone = (member: Member, order: Order | undefined): boolean =>
   order ? order.to === "sleep" || order.withdrawn === true : member.state === "asleep" && isInGroup(member);
 
-/** For somebody else's wake this stores an order that is never sent, and only keeps the machine out of its group. */
+/** For a wake that cluster-autoscaler did not request, the stored request is never sent. It only keeps the machine out of its group. */
 function withdraw({ name }: Member, orders: Map<string, Order>, now: number): void {
   orders.set(name, { to: "wake", at: now, ...orders.get(name), withdrawn: true });
 }

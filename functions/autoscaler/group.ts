@@ -7,18 +7,18 @@ import { idleMs, type StorageNodes, whyItStays } from "../scaling/down.ts";
 import { place } from "../scaling/rules/placement.ts";
 import { asHost, asSleeper, cheapestFirst, wattsBudgetOf } from "../scaling/up.ts";
 
-/** A wake or a sleep that cluster-autoscaler has asked for. It is kept until the picture shows its result. */
+/** A wake or a sleep that cluster-autoscaler has requested. It is kept until the fleet picture shows its result. */
 export type Order = {
   readonly to: "wake" | "sleep";
-  /** Milliseconds since the epoch. The id of its event follows from it. */
+  /** Milliseconds since the epoch. The id of the request's event is derived from this time. */
   readonly at: number;
-  /** Why the wake has failed. The order is then kept until cluster-autoscaler deletes the instance. */
+  /** Why the wake has failed. The request is then kept until cluster-autoscaler deletes the instance. */
   readonly failed?: string;
   /** cluster-autoscaler no longer wants the wake. */
   readonly withdrawn?: true;
 };
 
-/** A pool of the fleet, with its orders by machine. */
+/** A pool of the fleet, with cluster-autoscaler's requests by machine. */
 export interface PoolState {
   readonly fleet: Fleet;
   readonly pool: Pool;
@@ -43,12 +43,12 @@ export const providerIdOf = ({ learned, name, node }: Member, site: string): str
   node?.template.providerId ?? learned.template?.providerId ?? `lightsout://${site}/${name}`;
 
 /**
- * Why cluster-autoscaler may not put an awake machine to sleep. It drains a Node before it asks to delete it, and retries a refusal in
- * every loop, so it is not told of such a machine.
+ * Why cluster-autoscaler may not put an awake machine to sleep. Such a machine is left out of its node group, because cluster-autoscaler
+ * drains a Node before it asks to delete the Node, and retries a refusal in every loop.
  */
 export function whyLeftOut(member: Member, { fleet, storage }: Omit<PoolState, "orders">, { capacity }: Planning): string | undefined {
   const { entry, hasIncident, node, observed, run, state } = member;
-  // A wake goes on for a moment after its machine serves. The size of the group must not dip meanwhile.
+  // A wake's run continues for a moment after its machine is in service. The size of the group must not dip meanwhile.
   const settled = state === "serving" && isWake(run) ? { ...member, run: undefined } : member;
   const reasons = [
     whyItStays(settled, fleet.now, storage, capacity.needsDrills),
@@ -61,10 +61,13 @@ export function whyLeftOut(member: Member, { fleet, storage }: Omit<PoolState, "
   return reasons.find((reason) => typeof reason === "string");
 }
 
-/** Returns a function that says what cluster-autoscaler is told of a machine; `undefined` if it is no instance. */
+/**
+ * Returns a function that gives the status of a machine for cluster-autoscaler; `undefined` if the machine is not an instance of the group.
+ */
 export function statusesIn(poolState: PoolState, ports: Planning): (member: Member) => Status | undefined {
   const { fleet, orders, pool } = poolState;
-  // cluster-autoscaler waits no longer than this. Then it must find a failure, or it takes the size of the group for wrong.
+  // cluster-autoscaler waits no longer than this. The instance must then report a failure, or cluster-autoscaler concludes that the size of
+  // the group is wrong.
   const overdueMs = Math.max(usualProvisionMs, provisionMsOf(pool, ports));
   const isOverdue = (since: number) => fleet.now - since >= overdueMs;
   const failureOf = ({ run }: Member, { at, failed }: Order): string | undefined => {
@@ -78,7 +81,7 @@ export function statusesIn(poolState: PoolState, ports: Planning): (member: Memb
     if (!isInGroup(member) || order?.withdrawn) return undefined;
     if (order?.to === "sleep") return node && { state: "deleting" };
     if (order && state !== "serving") return { state: "creating", failure: failureOf(member, order) };
-    // Somebody else's wake brings room for pending pods too.
+    // A wake that cluster-autoscaler did not request also adds room for pending pods.
     if (state === "waking") return run && isOverdue(Date.parse(run.startedAt)) ? undefined : { state: "creating" };
     return node?.template.providerId !== undefined && whyLeftOut(member, poolState, ports) === undefined ? { state: "running" } : undefined;
   };
@@ -92,7 +95,7 @@ function provisionMsOf(pool: Pool, ports: Planning): number {
   return bootMs + pool.members.filter(isInGroup).length * milliseconds(ports.policy.coldStart.stagger);
 }
 
-/** The sleepers that can be woken together, the cheapest first. With `forPods`, those that pending pods fit come before them. */
+/** The sleeping machines that can be woken together, the cheapest first. With `forPods`, machines that fit pending pods come first. */
 export function wakeable(poolState: PoolState, ports: Planning, forPods: boolean): Member[] {
   const { fleet, orders, pool } = poolState;
   const { policy, scheduling } = ports;
@@ -124,12 +127,13 @@ export function groupOf(poolState: PoolState, ports: Planning): Group {
   const target = instances.filter(({ state }) => state !== "deleting").length;
   const creating = instances.filter(({ state }) => state === "creating").length;
   const max = target + wakeable(poolState, ports, false).length;
-  // A wake that is no instance is overdue or withdrawn, so it does not count.
+  // The awake machines outside the group count towards the minimum. A waking machine outside it is overdue or withdrawn, so it does not.
   const outside = pool.members.filter(
     (one) => isAwake(one) && one.state !== "waking" && orders.get(one.name)?.to !== "sleep" && !statusOf(one),
   );
   const needed = pool.minimum - outside.length;
-  // cluster-autoscaler drains as many Nodes as `target` exceeds `min`, so a machine that still wakes must not replace one that serves.
+  // cluster-autoscaler drains as many Nodes as `target` exceeds `min`. A machine that is still waking must not replace a machine in
+  // service, so it raises `min`.
   const min = needed > 0 ? Math.max(needed, Math.min(target, needed + creating)) : 0;
   const templates = pool.members.filter(isInGroup).flatMap(({ learned }) => learned.template ?? []);
   return {

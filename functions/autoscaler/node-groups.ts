@@ -9,12 +9,15 @@ import { createOrderKeeper, createOrders, type Submit } from "./orders.ts";
 
 /** How long a view is cached, so that the calls of one cluster-autoscaler loop share it. */
 const sharedMs = 5000;
-/** How often stored orders are processed. */
+/** How often stored requests are processed. */
 const roundMs = 10_000;
 /** How long a call waits for the storage nodes, and for the first list of pods and Nodes after a start or a reload. */
 const listMs = 3000;
 
-/** Lets cluster-autoscaler scale its pools. A call only stores orders; their events are sent after it. Needs the scaler's watch. */
+/**
+ * Lets cluster-autoscaler scale its pools. A call only stores requests, and their events are sent afterwards. Needs the scaling
+ * controller's watch of pods and Nodes.
+ */
 export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit: Submit): NodeGroups & { readonly close: Stop } {
   const { clock, log } = runtime;
   const stored = createOrders(runtime);
@@ -99,13 +102,13 @@ function createReaders(runtime: Pick<RuntimeContext, "clock" | "picture" | "stor
     const { fleet, storage } = await readCluster();
     const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, storage, orders: orders.get(pool.name) ?? new Map() }, ports));
     const byInstance = new Map(groups.flatMap((group) => group.instances.map(({ id }) => [id, group])));
-    // cluster-autoscaler takes a cordoned Node that is Ready for one that has arrived, also without its GPUs, and would ask for another.
-    // It expects as many more Nodes as a group lacks. So a Node joins its group when its wake is over.
+    // cluster-autoscaler counts a Ready Node as arrived, even if it is cordoned and lacks its GPUs, and would request another Node. But it
+    // keeps waiting for as many Nodes as a group lacks. So a Node joins its group only when its wake is over.
     const instances = groups.flatMap((group) => group.instances);
     const waking = new Set(instances.filter(({ failure, state }) => state === "creating" && failure === undefined).map(({ id }) => id));
     return {
       groups: new Map(groups.map((group) => [group.id, group])),
-      // It names an instance that has no Node by its id.
+      // cluster-autoscaler uses the provider id as the name of an instance that has no Node.
       groupOf: ({ name, providerId }) => (waking.has(providerId) && name !== providerId ? undefined : byInstance.get(providerId)),
     };
   };

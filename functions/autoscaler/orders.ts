@@ -20,18 +20,21 @@ import { isInGroup, type Order, poolsOf, providerIdOf } from "./group.ts";
 /** Sends an event as an operator. */
 export type Submit = (event: { type: string; data: unknown; source: string; id: string }) => Promise<unknown>;
 
-/** Longer than cluster-autoscaler leaves a group alone after a failure, so that its next try gets another machine. */
+/** Longer than cluster-autoscaler's backoff for a group after a failure, so that its next attempt gets another machine. */
 const backoffMs = 3_600_000;
-/** An order is given up if its run has not begun after this long. */
+/** A request is given up if its run has not begun after this long. */
 const beginsMs = 10 * 60_000;
 
-/** The orders of each pool are one record, so that a call is stored whole, and two calls cannot choose the same machine. */
+/**
+ * Stores cluster-autoscaler's requests. Each pool has one record, so that a call is stored atomically, and two calls cannot choose the same
+ * machine.
+ */
 export function createOrders({ store }: Pick<RuntimeContext, "store">) {
   const records = createRecords<Record<string, Order>>(store.kv, "capacity");
   const keyOf = (pool: string) => `autoscaler.${encodeToken(pool)}`;
   return {
     of: async (pool: string) => new Map(Object.entries((await records.get(keyOf(pool)))?.value ?? {})),
-    /** `edit` changes the map, or throws. It is called again if another writer was first. */
+    /** `edit` changes the map, or throws. It is called again after a write conflict. */
     async change(pool: string, edit: (orders: Map<string, Order>) => void): Promise<void> {
       await records.change(keyOf(pool), (now = {}) => {
         const orders = new Map(Object.entries(now));
@@ -44,8 +47,9 @@ export function createOrders({ store }: Pick<RuntimeContext, "store">) {
 }
 
 /**
- * Returns the work that follows the calls of cluster-autoscaler: it sends the events of stored orders, ends those that are over, and gives
- * Nodes their provider ids. Any worker may repeat any of it. It returns what has failed.
+ * Returns a function that does the work after cluster-autoscaler's calls: it sends the events of stored requests, removes finished
+ * requests, and gives Nodes their provider ids. Any Lightsout instance may repeat any of this. The function returns the errors that
+ * occurred.
  */
 export function createOrderKeeper(
   runtime: RuntimeContext,
@@ -84,7 +88,7 @@ export function createOrderKeeper(
   };
 }
 
-/** Returns a function that advances one order. It returns the updated order, or `undefined` if it is over. */
+/** Returns a function that advances one request. That function returns the updated request, or `undefined` if the request is finished. */
 function createAdvance(
   { ledger, site, store }: Pick<RuntimeContext, "ledger" | "site" | "store">,
   scheduling: Ports["scheduling"],
@@ -99,16 +103,17 @@ function createAdvance(
     const run = runIdOf(site, to, source, id);
     if (open.has(run)) {
       if (!withdrawn) return order;
-      // A question about the machine stays open for a person.
+      // The run is not cancelled, so that its approval request stays open for an operator.
       if (waitsForPerson(member.run)) return undefined;
-      // A wake restores the Node before it switches anything. From then on it goes on, so that no machine is left half woken.
+      // A wake restores the Node before it powers anything on. After that it is not cancelled, so that no machine is left half woken.
       if (member.node) return order;
       await submit({ type: runCancelRequested.type, data: { run, reason: "it is no longer needed" }, source, id: stableId(id, "cancel") });
       return order;
     }
     const last = (await store.log.last("journal", journalSubject(to, run)))?.data as Entry | undefined;
     if (!last && Math.abs(now - at) < beginsMs) {
-      // The sleep must set a cordon of its own, which the next wake removes. Until then the taint keeps pods away.
+      // Remove cluster-autoscaler's cordon, because the sleep must set its own, which the next wake removes. Until then,
+      // cluster-autoscaler's taint keeps pods away.
       if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon", signal);
       const [{ type }, reason] = to === "wake" ? [wakeRequested, "its pool needs another machine"] : [sleepRequested, "it was not needed"];
       if (!withdrawn) await submit({ type, data: { machine, reason }, source, id });

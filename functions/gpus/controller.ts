@@ -25,7 +25,7 @@ import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { lacksOf } from "./offered.ts";
 
-/** How often the machines are divided among the workers, and their Nodes compared. */
+/** How often the machines are divided among the Lightsout instances, and their Nodes are checked for changes. */
 const roundMs = 20_000;
 /** How soon a machine is inspected, by the reason for it. */
 const delayMs = {
@@ -44,7 +44,7 @@ const firstRetryMs = 5000;
 const lastRetryMs = 60_000;
 /** How many machines are inspected at the same time. */
 const atOnce = 16;
-/** How many kinds of signs are recorded from one machine's stream between two inspections. */
+/** How many kinds of signs are recorded from one machine's kernel log stream between two inspections. */
 const maxKinds = 64;
 
 interface Watched {
@@ -53,12 +53,12 @@ interface Watched {
   readonly streamed: Set<string>;
   /** When the next inspection is due, on the monotonic clock. */
   due: number;
-  /** Set while it is queued or being inspected. */
+  /** Set while the machine is queued or being inspected. */
   isQueued: boolean;
   failed?: boolean;
-  /** The uuids about which its BMC was asked. */
+  /** The GPU uuids about which the machine's BMC was asked. */
   asked?: string;
-  /** What its Node and its BMC showed in the last round. */
+  /** A summary of the machine's Node and BMC alerts in the last round, to detect a change. */
   shown?: string;
   lacks?: boolean;
 }
@@ -66,8 +66,8 @@ interface Watched {
 type Runtime = Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">;
 
 /**
- * Watches the machines with GPUs that are assigned to this worker. Following each kernel log only tells when to inspect: `Gpus.inspect`
- * reads the whole log and counts what is new in it, so a stream that breaks loses nothing.
+ * Watches the machines with GPUs that are assigned to this Lightsout instance. The stream of each kernel log only triggers inspections:
+ * `Gpus.inspect` reads the whole log and counts the new lines, so nothing is lost if a stream breaks.
  */
 export function gpusController(
   runtime: Runtime,
@@ -79,79 +79,79 @@ export function gpusController(
   let wake: (() => void) | undefined;
   const watched = new Map<string, Watched>();
   const tasks = new Set<Promise<unknown>>();
-  const queue: (readonly [machine: string, one: Watched])[] = [];
+  const queue: (readonly [machine: string, state: Watched])[] = [];
   let inspecting = 0;
   const start = (task: Promise<unknown>) => {
     const settled: Promise<unknown> = Promise.allSettled([task]).then(() => tasks.delete(settled));
     tasks.add(settled);
   };
-  const inspectIn = (one: Watched | undefined, ms: number) => {
-    if (!one || one.due <= clock.mono() + ms) return;
-    one.due = clock.mono() + ms;
+  const inspectIn = (state: Watched | undefined, ms: number) => {
+    if (!state || state.due <= clock.mono() + ms) return;
+    state.due = clock.mono() + ms;
     if (ms < roundMs) wake?.();
   };
 
-  /** A new kind of sign is stored at once: the machine may hang, or a flood may push the line out of its log, before it is read. */
-  const recordStreamed = async (machine: string, one: Watched, bootId: string, sign: Sighting) => {
+  /** Stores a new kind of sign at once. Before the next inspection, the machine may hang, or a flood may push the line out of its log. */
+  const recordStreamed = async (machine: string, state: Watched, bootId: string, sign: Sighting) => {
     const kind = [sign.gpu, sign.source, sign.kind, sign.code, sign.asks].join();
-    if (one.streamed.has(kind) || one.streamed.size >= maxKinds) return inspectIn(one, delayMs.repeat);
-    one.streamed.add(kind);
+    if (state.streamed.has(kind) || state.streamed.size >= maxKinds) return inspectIn(state, delayMs.repeat);
+    state.streamed.add(kind);
     let isNew = true;
     await records.change(machine, clock.now(), (before) => {
       const after = addStreamed(before, { ...sign, bootId, at: clock.now() });
       isNew = after !== before || before.boot?.id !== bootId;
       return after;
     });
-    inspectIn(one, isNew ? delayMs.newSign : delayMs.repeat);
+    inspectIn(state, isNew ? delayMs.newSign : delayMs.repeat);
   };
 
-  const follow = async (machine: string, one: Watched, inMs: number) => {
-    const { signal } = one.stop;
+  const follow = async (machine: string, state: Watched, inMs: number) => {
+    const { signal } = state.stop;
     await clock.sleep(inMs, signal);
     const listen = async () => {
       const bootId = await bootOf(machine, ports, signal);
-      inspectIn(one, delayMs.newSign);
+      inspectIn(state, delayMs.newSign);
       for await (const line of ports.talos.of(machine).dmesg({ follow: true, tail: true }, signal)) {
         onKernelLine?.(machine, line);
         const read = readKernelLine(line);
-        if (read && "sign" in read) await recordStreamed(machine, one, bootId, read.sign);
-        else if (read) inspectIn(one, delayMs.repeat);
+        if (read && "sign" in read) await recordStreamed(machine, state, bootId, read.sign);
+        else if (read) inspectIn(state, delayMs.repeat);
       }
     };
     for (let retryMs = firstRetryMs; !signal.aborted; retryMs = Math.min(2 * retryMs, lastRetryMs)) {
       const began = clock.mono();
       // The next inspection reports a machine that cannot be read.
-      await listen().catch(() => inspectIn(one, delayMs.faulty));
+      await listen().catch(() => inspectIn(state, delayMs.faulty));
       if (clock.mono() - began > lastRetryMs) retryMs = firstRetryMs;
       await clock.sleep(jittered(retryMs)(0), signal);
     }
   };
 
-  /** Only a BMC knows the serial of a GPU that has never logged an Xid. It is asked once about each set of cards. */
-  const askBmc = async (machine: string, one: Watched, gpus: readonly Gpu[]) => {
+  /** Only a BMC knows the serial of a GPU that has never logged an Xid. The BMC is asked once about each set of cards. */
+  const askBmc = async (machine: string, state: Watched, gpus: readonly Gpu[]) => {
     const uuids = gpus.flatMap(({ serial, uuid }) => (serial ? [] : (uuid ?? [])));
-    if (uuids.every((uuid) => one.asked?.includes(uuid))) return;
-    one.asked = uuids.join();
-    const found = (await ports.power.of(machine).gpus?.(one.stop.signal)) ?? [];
+    if (uuids.every((uuid) => state.asked?.includes(uuid))) return;
+    state.asked = uuids.join();
+    const found = (await ports.power.of(machine).gpus?.(state.stop.signal)) ?? [];
     await records.change(machine, clock.now(), (before) => withSerials(before, found));
   };
 
-  const inspect = async (machine: string, one: Watched, { track }: ControllerContext) => {
-    const { signal } = one.stop;
-    one.streamed.clear();
-    one.due = Number.POSITIVE_INFINITY;
+  const inspect = async (machine: string, state: Watched, { track }: ControllerContext) => {
+    const { signal } = state.stop;
+    state.streamed.clear();
+    state.due = Number.POSITIVE_INFINITY;
     try {
       const { faults, gpus } = await ports.gpus.inspect(machine, signal);
-      one.failed = false;
-      if (faults.length > 0 || one.lacks) inspectIn(one, delayMs.faulty);
-      else if (!ports.talos.absent) inspectIn(one, jittered(delayMs.healthy)(0));
-      void track(`serials of ${machine}`, () => askBmc(machine, one, gpus).catch(ignoreDeviceFailure));
+      state.failed = false;
+      if (faults.length > 0 || state.lacks) inspectIn(state, delayMs.faulty);
+      else if (!ports.talos.absent) inspectIn(state, jittered(delayMs.healthy)(0));
+      void track(`serials of ${machine}`, () => askBmc(machine, state, gpus).catch(ignoreDeviceFailure));
     } catch (error) {
       if (signal.aborted) return;
       if (!isDeviceFailure(error)) throw error;
-      inspectIn(one, one.failed ? delayMs.faulty : lastRetryMs);
-      one.failed = true;
-      // Without Talos there is no log, and a Node that is not Ready has an entry of its own.
+      inspectIn(state, state.failed ? delayMs.faulty : lastRetryMs);
+      state.failed = true;
+      // Without Talos there is no log to read, and a Node that is not Ready is reported as a separate problem.
       if (ports.talos.absent) return;
       await records.change(machine, clock.now(), (before) => ({ unread: { since: clock.now(), why: explain(error) }, ...before }));
     }
@@ -160,37 +160,37 @@ export function gpusController(
   const inspectQueued = async (context: ControllerContext) => {
     inspecting += 1;
     for (let next = queue.shift(); next; next = queue.shift()) {
-      const [machine, one] = next;
-      const isDone = one.stop.signal.aborted || (await context.track(machine, () => inspect(machine, one, context).then(() => true)));
-      if (!isDone) inspectIn(one, lastRetryMs);
-      one.isQueued = false;
-      if (one.due < clock.mono() + roundMs) wake?.();
+      const [machine, state] = next;
+      const isDone = state.stop.signal.aborted || (await context.track(machine, () => inspect(machine, state, context).then(() => true)));
+      if (!isDone) inspectIn(state, lastRetryMs);
+      state.isQueued = false;
+      if (state.due < clock.mono() + roundMs) wake?.();
     }
     inspecting -= 1;
   };
 
-  /** Returns when the next machine is due. */
+  /** Starts the inspections that are due, and returns when the next machine is due. */
   const inspectDue = (context: ControllerContext): number => {
     const now = clock.mono();
     let next = Number.POSITIVE_INFINITY;
-    for (const [machine, one] of watched) {
-      if (one.isQueued) continue;
-      one.isQueued = one.due <= now;
-      if (one.isQueued) queue.push([machine, one]);
-      else next = Math.min(next, one.due);
+    for (const [machine, state] of watched) {
+      if (state.isQueued) continue;
+      state.isQueued = state.due <= now;
+      if (state.isQueued) queue.push([machine, state]);
+      else next = Math.min(next, state.due);
     }
     while (queue.length > 0 && inspecting < atOnce) start(inspectQueued(context));
     return next;
   };
 
-  const compare = (one: Watched, node: NodeView | undefined, expected: number, alerts: number | undefined) => {
-    // Without Talos a new boot brings nothing to read.
+  const compare = (state: Watched, node: NodeView | undefined, expected: number, alerts: number | undefined) => {
+    // Without Talos there is no kernel log, so a new boot is no reason to inspect.
     const boot = ports.talos.absent ? undefined : node?.bootID;
     const shown = [boot, node?.gpus.capacity, alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join();
     const lacks = node !== undefined && lacksOf(node, expected) !== undefined;
-    if (shown !== one.shown) inspectIn(one, delayMs.newSign);
-    else if (lacks !== (one.lacks ?? false)) inspectIn(one, lacks ? delayMs.count : delayMs.newSign);
-    Object.assign(one, { shown, lacks });
+    if (shown !== state.shown) inspectIn(state, delayMs.newSign);
+    else if (lacks !== (state.lacks ?? false)) inspectIn(state, lacks ? delayMs.count : delayMs.newSign);
+    Object.assign(state, { shown, lacks });
   };
 
   const assign = async (signal: AbortSignal) => {
@@ -210,17 +210,17 @@ export function gpusController(
         watched.delete(name);
         continue;
       }
-      const one = watched.get(name) ?? {
+      const state = watched.get(name) ?? {
         stop: new AbortController(),
         streamed: new Set<string>(),
         due: Number.POSITIVE_INFINITY,
         isQueued: false,
       };
-      if (!watched.has(name) && !ports.talos.absent) start(follow(name, one, apartMs * Math.max(0, watched.size - before)));
-      watched.set(name, one);
-      compare(one, nodes.get(name), gpus, alertsRecord.entryIn(seen, name)?.revision);
-      // Somebody else may have opened a fault, such as the run of a hint.
-      if (openFaults(gpusRecord.in(seen, name)).length > 0) inspectIn(one, delayMs.faulty);
+      if (!watched.has(name) && !ports.talos.absent) start(follow(name, state, apartMs * Math.max(0, watched.size - before)));
+      watched.set(name, state);
+      compare(state, nodes.get(name), gpus, alertsRecord.entryIn(seen, name)?.revision);
+      // Other code may have opened a fault, such as the run for a `gpu-fault` event.
+      if (openFaults(gpusRecord.in(seen, name)).length > 0) inspectIn(state, delayMs.faulty);
     }
   };
 

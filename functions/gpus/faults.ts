@@ -30,15 +30,15 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
   const isRecent = (fault: GpuFault) => fault.bootId === sign.bootId && Math.abs(sign.at - lastAtOf(fault)) <= burstMs;
   const sameCause = own.find(({ signs }) => signs.some((one) => causeOf(one) === causeOf(sign)));
   if (isRecoveryAction(sign)) {
-    // When one GPU needs a reboot, the driver asks for it on all of them. The others have no fault of their own.
+    // When one GPU needs a reboot, the driver requests it on all GPUs. That must not open a fault for each of the others.
     const asked = sign.asks === "reboot" ? open.findLast((fault) => fault.bootId === sign.bootId && isSerious(fault)) : undefined;
     return sameCause ?? ofBoot.findLast(isSerious) ?? own.findLast(isRecent) ?? asked;
   }
   // Anybody may send hints, so they open one fault for each GPU at most.
   if (sign.source === "hint") return sameCause ?? own.findLast(isSerious) ?? own.at(-1);
-  // A sign without a code adds to what is known of the GPU, and a sign with a code explains a fault that had none.
+  // A sign without a code joins an existing fault of the GPU. A sign with a code may join a fault that has no code yet.
   const hasCode = ({ code, kind }: Omit<Sighting, "text">) => code !== undefined || kind === "fallen-off";
-  // A card that the driver could not start explains a lower count better than any other.
+  // If the driver could not start a card, that fault is the most likely reason for a lower GPU count.
   const unstarted = sign.kind === "missing" ? ofBoot.findLast(hasFailedToStart) : undefined;
   if (!hasCode(sign)) return own.findLast(isSerious) ?? unstarted ?? sameCause ?? ofBoot.at(-1);
   // A fault that comes back after its repair may show another code.
@@ -69,7 +69,7 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
   return isRecoveryAction(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
 }
 
-/** The card that a sign names. A lost GPU that no sign names is known if the machine has only one. */
+/** The card that a sign names. If the machine has only one GPU, a `fallen-off` sign that names no card means that GPU. */
 function cardOf({ gpu, kind }: Sighting, gpus: readonly Gpu[]): Gpu | undefined {
   if (gpu !== undefined) return gpus.find(({ address, uuid }) => gpu === address || gpu === uuid);
   return kind === "fallen-off" && gpus.length === 1 ? gpus[0] : undefined;
@@ -78,7 +78,7 @@ function cardOf({ gpu, kind }: Sighting, gpus: readonly Gpu[]): Gpu | undefined 
 /** Adds a sign to the open fault of its GPU and cause, or opens a fault. */
 export function addSign(record: MachineGpus, given: Dated): MachineGpus {
   const card = cardOf(given, record.gpus);
-  // Only the kernel can name a device that Lightsout does not know. A hint could invent any number of them.
+  // Only the kernel may name a device that Lightsout does not know. Hints could invent any number of devices.
   const gpu = card?.address ?? (given.source === "kernel" ? given.gpu : undefined);
   const { gpu: _, ...rest } = given;
   const sign: Dated = { ...rest, ...(gpu && { gpu }) };
@@ -101,13 +101,14 @@ function shownBy(before: GpuFault, sign: Dated, driver: string | undefined): Gpu
   const signs = withSign(before.signs, sign);
   const after = { ...before, signs };
   if (sign.source === "hint") return after;
-  // Only what would need a repair itself, or a GPU that is missing, shows that a serious fault has come back.
+  // A serious fault counts as having recurred in this boot only if a GPU is missing, or the new sign would need a repair by itself.
   if (isSerious(before))
     return sign.kind === "missing" || isSerious({ signs: signs.filter((one) => isSameSign(one, sign)) })
       ? { ...after, bootId: sign.bootId }
       : after;
   if (!isSerious(after) || before.repairs.length > 0) return { ...after, bootId: sign.bootId };
-  // A fault begins when it becomes serious. An earlier restart was no attempt to repair it, and a storm counts it from now.
+  // A fault begins when it becomes serious. An earlier restart was no attempt to repair it, and the check for a mass failure counts it from
+  // now.
   const { workloads: _, ...begun } = after;
   return { ...begun, bootId: sign.bootId, openedAt: sign.at, ...(driver && { driver }) };
 }
@@ -124,9 +125,9 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
   const { boot, standing: known = [] } = before;
   const signs = [...new Map(Object.values(reports).flatMap((some) => some.map((sign) => [sign.key, sign] as const))).values()];
   const standing = [...known.filter((key) => !Object.hasOwn(reports, key.split("/")[0] ?? "")), ...signs.map(({ key }) => key)].sort();
-  // When all GPUs are back, the sign of the low count is dropped, and so is a fault that had no other sign.
+  // When all GPUs are back, the sign for the low count is dropped, and so is a fault that had no other sign.
   const stands = ({ key = "", kind }: GpuSign) => kind !== "missing" || standing.includes(key);
-  // A card that has failed to start again keeps its fault, and with it the restarts so far, until the count of this boot is complete.
+  // A card that has failed to start again keeps its fault, which records the restarts so far, until this boot's GPU count is complete.
   const mayLack = at - (boot?.at ?? 0) < startMs || standing.some((key) => key.startsWith("count/"));
   const failsAgain = ({ signs: all }: GpuFault) => mayLack && hasFailedToStart({ signs: all.filter(({ bootId }) => bootId === boot?.id) });
   const faults = before.faults
@@ -141,8 +142,8 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
 /**
  * Ends the faults that are over without a repair by Lightsout.
  *
- * @param options.isRepaired whether Lightsout repairs this machine. If so, a restart alone does not end a fault: the repair must prove that
- * it is gone
+ * @param options.isRepaired whether Lightsout repairs this machine. If so, a restart alone does not end a fault: the repair must verify
+ * that the fault is gone
  */
 export function endByThemselves(record: MachineGpus, { isRepaired, now }: { now: number; isRepaired: boolean }): MachineGpus {
   const { boot, gpus, standing = [] } = record;
@@ -175,7 +176,7 @@ export function withNames(record: MachineGpus): MachineGpus {
   });
 }
 
-/** Adds the serials that a BMC knows. It writes a uuid without NVIDIA's prefix. */
+/** Adds the serials that a BMC reports. A BMC writes a uuid without NVIDIA's prefix `GPU-`. */
 export function withSerials(record: MachineGpus, known: readonly { readonly uuid: string; readonly serial: string }[]): MachineGpus {
   const bare = (uuid = "") => uuid.toLowerCase().replace(/^gpu-/, "");
   const gpus = record.gpus.map((gpu) => {
@@ -194,9 +195,9 @@ export const changeFaults = (record: MachineGpus, ids: readonly string[], change
 });
 
 /**
- * Joins the GPUs that were just read with those that are remembered. A card is known by its uuid, or else by its address.
+ * Merges the GPUs that were just read with the stored GPUs. A card is identified by its uuid, or else by its address.
  *
- * @param expected how many the inventory has. With that many on the bus, none is missing
+ * @param expected how many GPUs the inventory declares. With that many on the bus, none is missing
  */
 export function rememberGpus(known: readonly Gpu[], read: readonly Gpu[], expected: number): Gpu[] {
   const present = read.map((gpu) => {

@@ -22,7 +22,9 @@ export type InspectPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talo
 
 const unread = (target: string, why: string) => new DeviceError("LO_TALOS_UNREACHABLE", { target, operation: "GPUs", effect: "none" }, why);
 
-/** The present boot of a machine. Before Talos 1.14 only an admin may ask for it, so other roles use the boot id that the Node reports. */
+/**
+ * The machine's current boot id. Before Talos 1.14 only the admin role may read it, so other roles use the boot id that the Node reports.
+ */
 export async function bootOf(machine: string, { cluster, talos }: Pick<Ports, "cluster" | "talos">, signal?: AbortSignal): Promise<string> {
   const ofNode = async (error: unknown) => {
     const node = await cluster.node(machine, signal);
@@ -43,16 +45,17 @@ async function readTalos(talos: Talos, signal: AbortSignal | undefined) {
 }
 
 /**
- * A GPU may have been reset, or have worked for weeks, since an Xid that is more than a day old. So such a line is only a hint. What the
- * driver asks for, and what needs more than a reset, stays true until the machine restarts. So does a start that has failed: its
- * fault must not end for its age before the GPUs were counted.
+ * Gives a logged sign its time. A GPU may have been reset, or have worked for weeks, since an Xid that is more than a day old, so such a
+ * line is only a hint. The exceptions stay true until the machine restarts: a recovery action that the driver requests, and an Xid that
+ * needs more than a reset. A failed start also stays true, and gets the current time, so that its fault does not expire before the GPUs are
+ * counted.
  */
 const dated = ({ ageMs, sign }: LoggedSign, now: number) =>
   ageMs > dayMs && !isRecoveryAction(sign) && judgeSign(sign).remedy === "reboot"
     ? { ...sign, source: "hint" as const, at: now }
     : { ...sign, at: sign.kind === "init-failed" ? now : now - ageMs };
 
-/** Adds to a record of the same boot what is new in a reading of Talos. */
+/** Adds the new GPUs and signs from a reading of Talos to a record of the same boot. */
 function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalos>>, expected: number, now: number): MachineGpus {
   const { boot } = before;
   if (!boot) return before;
@@ -66,11 +69,11 @@ function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalo
   return fresh.reduce((sum, logged) => addSign(sum, { ...dated(logged, now), bootId: boot.id }), withNames(record));
 }
 
-/** Implements `Gpus.inspect`. Runs and watchers may call it at the same time: each line of the kernel is counted by one of them. */
+/** Implements `Gpus.inspect`. Runs and controllers may call it at the same time: only one of them counts each line of the kernel log. */
 export function createInspect({ clock, ports, store }: { store: EventStore; clock: Clock; ports: InspectPorts }): Gpus["inspect"] {
   const records = createGpuRecords(store);
 
-  /** Records nothing if somebody else has counted lines meanwhile, because that reading may be newer than this one. */
+  /** Records nothing if another caller has counted lines meanwhile, because that caller's reading may be newer than this one. */
   const count = async (machine: string, signal: AbortSignal | undefined) => {
     const { gpus: expected } = ports.inventory.machine(machine);
     const from = (await records.of(machine)).boot ?? null;
@@ -115,7 +118,7 @@ export function createInspect({ clock, ports, store }: { store: EventStore; cloc
 
   return async (machine, signal, hint) => {
     let { bootId, isCounted, record } = await count(machine, signal);
-    // During a flood of lines the watcher may win every attempt. Its record is then as recent as ours would be.
+    // During a flood of lines, the controller may write first in every attempt. Its record is then as recent as ours would be.
     for (let attempt = 1; !isCounted && attempt < 3; attempt += 1) ({ bootId, isCounted, record } = await count(machine, signal));
     if (record.boot?.id !== bootId) throw unread(machine, "it has just restarted");
     const hinted = hint && hintedSign(hint);

@@ -5,7 +5,7 @@ import { judgeSign } from "./rules/gpu-verdict.ts";
 // The lines are those of NVIDIA's driver (github.com/NVIDIA/open-gpu-kernel-modules). Every pattern is anchored at the start of the
 // message, because later parts hold the name of a process, which any workload can choose.
 
-/** A sign as a source shows it, with the PCI address or the uuid of its GPU. */
+/** A sign of a fault as its source reports it, with the PCI address or the uuid of its GPU. */
 export type Sighting = Pick<GpuSign, "source" | "kind" | "code" | "asks" | "text" | "process" | "logged"> & { readonly gpu?: string };
 
 /** What a line of the kernel says about GPUs. */
@@ -27,9 +27,9 @@ const initFailed = pattern(`NVRM: GPU ${pci}: RmInitAdapter failed!`);
 const uuid = pattern(`NVRM: GPU at (?:PCI:)?${pci}: (GPU-[0-9a-f-]{36})`);
 const serial = /^NVRM: GPU Board Serial Number: (\w{4,40})/;
 const driver = /^NVRM: loading NVIDIA UNIX [\w ]{1,50}? (\d{3,4}\.\d{1,3}(?:\.\d{1,3})?) /;
-/** A process name has at most 15 bytes, which is too short for these words. */
+/** A workload cannot forge this text: a process name has at most 15 bytes, which is too short for these words. */
 const recovery = /GPU recovery action changed from 0x[0-9a-f]{1,8} \([^)]{0,40}\) to 0x([0-9a-f]{1,8}) /;
-/** By the number, because the names differ between drivers. 3 is "drain P2P", 4 is "drain and reset". */
+/** The recovery actions by number, because their names differ between drivers. 3 is "drain P2P", 4 is "drain and reset". */
 const recoveries: readonly GpuSign["asks"][] = ["nothing", "reset", "reboot", "drain", "reset"];
 
 /** A PCI address as Talos writes it, `0000:3b:00.0`; `undefined` if the text is none. NVIDIA's tools write eight digits for the domain. */
@@ -52,7 +52,7 @@ export function readKernelLine(line: string): KernelLine | undefined {
   const message = line.slice(length, length + 1000).replace(/(\\x0a|\n)\s*(NVRM: )?/g, " ");
   const sign = signOf(message);
   if (sign) {
-    // Only the kernel can log with its own facility. What a program writes to /dev/kmsg gets another one.
+    // Only the kernel can log with the facility `kern`. A line that a program writes to /dev/kmsg gets another facility.
     const seen: Sighting = { ...sign, source: "kernel", text: signText(message), logged };
     if (sign.asks !== "nothing" && judgeSign(seen).remedy === "none") return undefined;
     return { sign: facility === "kern" ? seen : { ...seen, source: "hint" } };
@@ -89,7 +89,7 @@ function factOf(message: string): KernelLine | undefined {
 export interface LoggedSign {
   readonly sign: Sighting;
   readonly mark: KernelMarks[number];
-  /** How long before the newest line of the log it was written. A wrong clock of the machine does not change this. */
+  /** How long before the newest line of the log this line was written. A wrong clock on the machine does not change this. */
   readonly ageMs: number;
 }
 
@@ -116,7 +116,7 @@ function microsOf(line: string): number {
 export async function readKernelLog(lines: AsyncIterable<string>): Promise<KernelLog> {
   const signs: Omit<LoggedSign, "ageMs">[] = [];
   const names = new Map<string, { uuid: string; serial?: string }>();
-  /** The GPUs that have named their uuid and not yet their serial. The line with the serial does not say whose it is. */
+  /** The GPUs whose uuid has been logged, but not yet their serial. The line with the serial does not name its GPU. */
   let naming: { readonly name: { uuid: string; serial?: string }; readonly micros: number }[] = [];
   let version: string | undefined;
   let [last, count, isWhole] = ["", 0, false];
@@ -151,7 +151,7 @@ export async function readKernelLog(lines: AsyncIterable<string>): Promise<Kerne
 
 type Logged = Pick<KernelLog, "isWhole" | "signs">;
 
-/** Two readings of one line differ by less than this, in microseconds, unless the machine's clock was set between them. */
+/** The times of one line in two readings differ by less than this many microseconds, unless the machine's clock was set in between. */
 const nearMicros = 2e6;
 
 /**
@@ -164,24 +164,24 @@ export function marksOf({ signs }: Logged, before: KernelMarks, hasNews: boolean
 }
 
 /**
- * The signs after those that `marks` end with. Talos sends no sequence numbers, and recomputes the times for each reader, from a clock
- * that may have been set meanwhile. So the place is found by the texts and by the distances between the lines.
+ * The signs that were logged after the last of `marks`. Talos sends no sequence numbers, and recomputes the times for each reader, from a
+ * clock that may have been set meanwhile. So the position is found by the texts of the lines and the intervals between them.
  */
 export function signsAfter(marks: KernelMarks, { isWhole, signs }: Logged): readonly LoggedSign[] {
   const places = signs.flatMap(({ mark }, at) => {
     const shift = mark[1] - (marks.at(-1)?.[1] ?? 0);
     const [fits, isNear] = [fitting(marks, signs, at, shift), Math.abs(shift) < nearMicros];
-    // A single line with another time is a new one, if the kernel may have dropped the old one.
+    // If the kernel may have dropped old lines, a single matching line with another time is taken to be a new line.
     return fits > (isNear || isWhole ? 0 : 1) ? { at, fits, isNear, apart: Math.abs(shift) } : [];
   });
   const [best] = places.sort((a, b) => Number(b.isNear) - Number(a.isNear) || b.fits - a.fits || a.apart - b.apart);
   return signs.slice((best?.at ?? -1) + 1);
 }
 
-/** How much the distance between two lines may differ from one reading to the next, in microseconds. */
+/** How much the interval between two lines may differ from one reading to the next, in microseconds. */
 const jitter = 2000;
 
-/** How many marks fit the signs up to `at`, counted backwards; 0 if one does not. The kernel may have dropped the oldest lines. */
+/** How many marks match the signs up to `at`, counted backwards; 0 if any differs. The kernel may have dropped the oldest lines. */
 function fitting(marks: KernelMarks, signs: readonly LoggedSign[], at: number, shift: number): number {
   const count = Math.min(marks.length, at + 1);
   for (let back = 0; back < count; back += 1) {

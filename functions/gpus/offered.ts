@@ -23,17 +23,17 @@ export async function nodeWithGpus(
   return count === 0 ? node : { ...node, gpus: { allocatable: count, capacity: count }, byDra: true };
 }
 
-/** Whether a Node from `nodeWithGpus` is Ready and offers all GPUs of the machine. One that takes no GPU pods needs no GPUs. */
+/** Whether a Node from `nodeWithGpus` is Ready and offers all GPUs of the machine. A Node that accepts no GPU pods needs no GPUs. */
 export const isServing = (machine: string, node: NodeView | undefined, { inventory }: Pick<PublicPorts, "inventory">): boolean =>
   node?.ready === "true" && (keepsGpuPodsOff(node) || node.gpus.allocatable >= inventory.machine(machine).gpus);
 
-/** How many GPUs a Node should offer, if it offers fewer. One that offers none may hand them out in another way. */
+/** How many GPUs a Node should offer, if it offers fewer. A Node that offers none is not judged: it may provide its GPUs in another way. */
 export function lacksOf({ gpus, outOfService, ready }: NodeView, expected: number): number | undefined {
   const wanted = Math.max(gpus.capacity, expected);
   return ready === "true" && !outOfService && gpus.capacity > 0 && gpus.allocatable < wanted ? wanted : undefined;
 }
 
-/** Remembers how many GPUs the Node offers while none has a serious fault. A repair must bring that many back. */
+/** Records how many GPUs the Node offers while no GPU has a serious fault. A repair must bring that many back. */
 export function withOffered(record: MachineGpus, node: Offering | undefined, now: number): MachineGpus {
   const { boot, offered } = record;
   const isFaulty = seriousFaults(record).length > 0 || openFaults(record).some(hasFailedToStart);

@@ -12,13 +12,13 @@ export interface GpuHint {
 export interface GpusNow {
   readonly bootId: string;
   readonly driver?: string;
-  /** Those that were on the PCI bus when the machine started. One that has fallen off since is still listed: its fault shows that. */
+  /** The GPUs that were on the PCI bus when the machine started. A GPU that has since fallen off is still listed, and has a fault. */
   readonly gpus: readonly Gpu[];
-  /** Those that the machine had in earlier boots and lacks in this one. */
+  /** The GPUs that the machine had in earlier boots and lacks in this one. */
   readonly missing: readonly Gpu[];
   /** See `MachineGpus.offered`. */
   readonly offered?: number;
-  /** The open faults. One whose `bootId` is not the present one has not shown in this boot. */
+  /** The open faults. A fault with an earlier `bootId` has not occurred in this boot. */
   readonly faults: readonly (GpuFault & { readonly verdict: GpuVerdict })[];
 }
 
@@ -34,10 +34,10 @@ export interface Gpus {
   of(machine: string): Promise<MachineGpus>;
   /** The same for all machines with GPUs, from the fleet picture. */
   all(): Promise<readonly MachineGpus[]>;
-  /** Notes on open faults that a run tries a repair. The same run, way and boot are noted once. */
+  /** Notes on open faults that a run tries a repair. A repeat with the same run, restart method and boot is ignored. */
   noteRepair(machine: string, faults: readonly string[], repair: Omit<GpuRepair, "at">): Promise<void>;
   /** Ends open faults. Signs that were counted for them do not count again. */
   end(machine: string, faults: readonly string[], ending: Omit<NonNullable<GpuFault["ended"]>, "at">): Promise<void>;
-  /** Marks the GPU at this PCI address as a lemon. Without a reason, takes the mark away. */
+  /** Takes the GPU at this PCI address out of service. Without a reason, returns the GPU to service. */
   setLemon(machine: string, address: string, why: string | undefined): Promise<void>;
 }

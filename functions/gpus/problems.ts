@@ -14,7 +14,7 @@ import { setAside } from "./rules/gpu-repair.ts";
 import { causeCodeOf, type GpuVerdict, judgeFault, needsRepair } from "./rules/gpu-verdict.ts";
 import type { Remedy } from "./rules/xids.ts";
 
-/** How long a repair may take to begin, and how long a log may be unreadable, before a person is told. */
+/** How long a repair may take to begin, and how long a log may be unreadable, before a problem is reported. */
 const patienceMs = 10 * 60_000;
 
 const needs: Readonly<Record<Remedy, string>> = {
@@ -30,11 +30,11 @@ interface Judged extends GpuVerdict {
   readonly fault: GpuFault;
   /** Whether `gpuFaults` allows a repair of the machine. */
   readonly mayRepair: boolean;
-  /** Another of its GPUs is set aside, so it is not repaired. */
+  /** Another GPU of the machine is out of service, so the machine is not repaired. */
   readonly hasLemon: boolean;
 }
 
-/** One entry for all faults with the same cause and remedy. */
+/** One problem for all faults with the same cause and remedy. */
 function problemOf(subject: string, [first, ...more]: readonly Judged[]): Problem[] {
   if (!first) return [];
   const { cause, fault, hasLemon, machine, mayRepair, remedy, why } = first;
@@ -66,7 +66,7 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
 }
 
 function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number): Problem[] {
-  // A machine that is down has an entry of its own.
+  // A machine that is down is reported as a separate problem.
   const blind = records.filter(({ machine, unread }) => unread && now - unread.since >= patienceMs && ready.has(machine));
   const why = blind[0]?.unread?.why;
   if (why === undefined) return [];
@@ -75,7 +75,7 @@ function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, n
   return [{ kind: "gpus-unread", severity: "normal", what, why, machines, commands: [lightsout("doctor")], afterMs: patienceMs / 5 }];
 }
 
-/** Finds the faults of GPUs that nothing repairs, and the machines whose faults cannot be seen. */
+/** Finds the GPU faults that no run is repairing, and the machines whose kernel log cannot be read. */
 export async function findInGpus(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   ports: Pick<Ports, "cluster" | "gpus" | "inventory">,
@@ -86,13 +86,13 @@ export async function findInGpus(
     picture.records<LedgerEntry>("ledger"),
   ]);
   const ready = new Set(ports.cluster.seen()?.nodes.flatMap((node) => (node.ready === "true" && node.machine) || []));
-  // An entry offers the repair of its first machine, so one that cannot be repaired now must not come before the others.
+  // A problem suggests the repair of its first machine, so machines that cannot be repaired now come last.
   const isAway = ({ machine }: MachineGpus) => !ready.has(machine) || ledger.get(encodeToken(machine))?.value.want === "off";
   const judged = [...records.filter((record) => !isAway(record)), ...records.filter(isAway)].flatMap((record) => {
     const { machine } = record;
     const mayRepair = ports.inventory.machine(machine).gpuFaults !== undefined;
     if (mayRepair && claims.has(encodeToken(machine))) return [];
-    // A GPU that is set aside has an entry of its own.
+    // A GPU that is out of service is reported as a separate problem.
     const faults = openFaults(record).filter(({ gpu }) => !setAside(record).some(({ address }) => address === gpu));
     return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair, hasLemon: setAside(record).length > 0 }));
   });

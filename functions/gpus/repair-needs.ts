@@ -30,7 +30,7 @@ export async function trackRequest(
   if ((node.labels[label] === undefined) === (stored === undefined)) return stored;
   const live = await ports.cluster.node(machine);
   if (live?.labels[label] === undefined) return void (await ports.gpuRepairs.endRequest(machine));
-  // NVSentinel asks when its own drain is over. By then a repair may have restarted the machine for the same fault.
+  // NVSentinel requests the reboot only after its own drain. By then a repair may have restarted the machine for the same fault.
   const repaired = seriousFaults(await ports.gpus.of(machine)).find(({ repairs }) => repairs.length > 0);
   return await ports.gpuRepairs.request(machine, { bootId: repaired?.bootId ?? live.bootID, at: now });
 }
@@ -53,7 +53,7 @@ export function gpuNeedOf(
     isFulfilled,
   };
   if (!inventory.machine(machine).gpuFaults) return reboot;
-  // This run restarts nothing. It only removes the label, which would hide every later request.
+  // The run for a fulfilled request restarts nothing. It only removes the label, which would otherwise hide every later request.
   const unlabel = isFulfilled ? reboot : undefined;
   const repair = (reason: string, since: number): DueRepair => ({
     event: gpuRepairDue as EventDefinition,
@@ -65,7 +65,7 @@ export function gpuNeedOf(
   });
   const [aside] = setAside(record);
   if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`the label ${noGpuPods} was removed from its Node`, aside.lemon.at);
-  // A GPU that is set aside gets no further restart.
+  // A machine with a GPU that is out of service is not restarted again.
   if (aside) return unlabel;
   const faults = seriousFaults(record);
   const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
@@ -75,7 +75,7 @@ export function gpuNeedOf(
   return repair("its GPU faults have cleared", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
 }
 
-/** The machines with a GPU that is set aside. */
+/** Reports the machines with a GPU that is out of service. */
 export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Problem[]> {
   const aside = (await gpus.all()).filter((record) => setAside(record).length > 0);
   const tainted = new Set(aside.length === 0 ? [] : cluster.seen()?.nodes.flatMap((node) => (keepsAllPodsOff(node) ? node.machine : [])));

@@ -2,7 +2,7 @@ import type { VendorReport } from "#adapters/operator/port.ts";
 import { type EventStore, type GpuRepair, isGpuRepair, machineRecord } from "#events";
 import { startsSince } from "../repair/repairs.ts";
 
-/** A label of NVSentinel that asks for a reboot, and the boot in which Lightsout first saw it. Any later boot fulfils it. */
+/** A reboot request from NVSentinel's label, with the boot in which Lightsout first saw the label. Any later boot fulfils the request. */
 export interface RebootRequest {
   readonly bootId: string;
   readonly at: number;
@@ -13,10 +13,10 @@ export interface GpuRepairs {
   /** The kept reports of a machine, the newest first. */
   reports(machine: string): Promise<readonly VendorReport[]>;
   keepReport(machine: string, report: VendorReport): Promise<void>;
-  /** The machine's open request; with `seen`, that one is stored if there is none. */
+  /** The machine's open reboot request. If there is none and `seen` is given, stores `seen`. */
   request(machine: string, seen?: RebootRequest): Promise<RebootRequest | undefined>;
   endRequest(machine: string): Promise<void>;
-  /** How runs other than repairs have cycled the machine since this time, such as a recovery or a person's order. */
+  /** The power cycles of the machine since this time by runs other than GPU repairs, such as a recovery or an operator's command. */
   cycledSince(machine: string, since: number): Promise<readonly Omit<GpuRepair, "bootId">[]>;
 }
 

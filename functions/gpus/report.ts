@@ -27,7 +27,10 @@ export async function readReports(name: string, now: boolean, ports: Reporting):
   return kept.length > 0 ? kept : [await writeReport(machine, "Generated on request", ports)];
 }
 
-/** What a vendor asks for: the machine, its GPUs by serial, their faults with times, what was tried, and the BMC's event log. */
+/**
+ * Writes the report that a vendor asks for: the machine, its GPUs by serial, their faults with times, the repairs that were tried, and the
+ * BMC's event log.
+ */
 export async function writeReport(machine: string, summary: string, ports: Reporting): Promise<VendorReport> {
   const { serial, uuid } = ports.inventory.machine(machine);
   const signal = AbortSignal.timeout(patienceMs);

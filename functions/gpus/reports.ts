@@ -11,10 +11,10 @@ import { judgeSign } from "./rules/gpu-verdict.ts";
 /** A sign that persists, such as a Node condition. Its key distinguishes it from earlier and later ones. */
 export type LastingSign = Sighting & { readonly key: string };
 
-/** What each source shows now. A source that could not be read is absent: its signs are neither new nor over. */
+/** The signs that each source reports now. A source that could not be read is absent, so its signs are neither added nor ended. */
 export type Reports = { readonly [Source in GpuSign["source"]]?: readonly LastingSign[] };
 
-/** An older entry of a BMC says nothing about the present. */
+/** A BMC log entry that is older than this says nothing about the current state. */
 export const bmcMs = 3_600_000;
 /** A BMC that does not answer must not hold a repair up. */
 const bmcTimeoutMs = 15_000;
@@ -32,8 +32,8 @@ export function hintedSign({ gpu, reason = "another program reports a fault", xi
 }
 
 /**
- * The signs in the conditions or taints of a Node. They outlast a restart until their writer runs again, or for ever if it was removed. So
- * one from before the Node's present boot, or from before it last became Ready, is only a hint.
+ * The signs in the conditions or taints of a Node. They survive a restart until the program that wrote them runs again, or for ever if that
+ * program was removed. So a sign from before the Node's current boot, or from before the Node last became Ready, is only a hint.
  */
 function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node: NodeView | undefined, bootId: string): LastingSign[] {
   const isOld = (written = "") => (node && node.bootID !== bootId) || Date.parse(written) < Date.parse(node?.readySince ?? "");
@@ -47,7 +47,7 @@ function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node:
     .filter(matters);
 }
 
-/** The GPUs that are missing in this boot: on the bus, or else in what the Node offers. */
+/** The signs for GPUs that are missing in this boot: from the PCI bus, or else from the count that the Node offers. */
 export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefined, expected: number, now: number): LastingSign[] {
   const sign = (text: string, what: string): LastingSign => ({
     source: "count",

@@ -34,13 +34,13 @@ import { keepSickStorms } from "./storms.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
 
-/** The functions from which the repair of a sick machine takes over, unless they have begun to restart it. */
+/** The functions from which the repair of an unhealthy machine takes over, unless they have begun to restart the machine. */
 const yielding = ["node-lost", "gpu-repair", "reboot-request"];
 
 /**
- * Starts the repairs that machines need, one at a time for each: for a diagnosis that lasts, for a serious fault of a GPU, for a label that
- * is missing or left over, and for a request of NVSentinel. It decides by the fleet picture and not by events, so a repair that another
- * run has interrupted begins again. Nothing is started unless `repair`, `gpuFaults` or `nvsentinel` asks for it.
+ * Starts the repairs that machines need, one at a time for each machine: for a lasting diagnosis, for a serious GPU fault, for a label that
+ * is missing or left over, and for a reboot request from NVSentinel. The controller decides from the fleet picture and not from events, so
+ * a repair that another run has interrupted begins again. Nothing is started unless `repair`, `gpuFaults` or `nvsentinel` is configured.
  */
 export function repairController(
   runtime: RuntimeContext,
@@ -59,7 +59,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
   const { clock, picture } = runtime;
   const clusterOnly = runtime.specs.filter(isClusterOnly).map(({ id }) => id);
   const [watchesGpus, watchesSick] = [repairsGpus(ports), repairsSick(ports)];
-  /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
+  /** An unchanged need is checked only once a minute, because the check reads the store and the cluster. */
   const judged = new Map<string, { readonly about: string; readonly at: number }>();
   let mayHoldStorms = watchesSick;
   return async ({ each, signal }: Round): Promise<number | undefined> => {
@@ -82,7 +82,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       const entry = ledger.get(key)?.value;
       const record = gpusRecord.in(seen, machine);
       const stored = rebootRequestRecord.in(seen, machine);
-      // The request of a lost machine is noted all the same, so that its recovery fulfils it.
+      // A reboot request is recorded even if the machine is unresponsive, so that the machine's recovery fulfils the request.
       const known = { entry, record, request: node && (await trackRequest(machine, node, stored, clock.now(), ports)) };
       const diagnosis = diagnoses.get(machine);
       const tried = diagnosis && repairRecord.in(seen, machine);
@@ -94,9 +94,9 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine) return void judged.delete(machine);
       const [about, before] = [[ofSickness?.since, ofGpus?.event.type, ofGpus?.since].join(), judged.get(machine)];
       if (before?.about === about && clock.mono() - before.at < minuteMs) return;
-      // A sick machine comes first: its GPUs cannot be proven before it serves.
+      // The repair of an unhealthy machine comes first, because its GPUs cannot be verified until it is in service.
       if (!(ofSickness && (await publishIfDue(ofSickness, runtime, ports))) && ofGpus) {
-        // The picture may still show the labels from before the last run.
+        // The fleet picture may still show the labels from before the last run, so read the Node again.
         const live = await ports.cluster.node(machine, signal);
         const confirmed = live && gpuNeedOf(machine, live, known, ports);
         if (confirmed && !(await publishIfDue(confirmed, runtime, ports)) && confirmed.otherwise)
@@ -119,7 +119,7 @@ function sickNeedOf(
   { inventory, talos }: Watching,
 ): DueRepair | undefined {
   const machine = inventory.machine(name);
-  // `gpuFaults` says what is done about GPUs that are missing because of a fault.
+  // GPUs that are missing because of a fault are left to the GPU repair, which `gpuFaults` configures.
   const isOfGpus = diagnosis.code === "gpus-missing" && machine.gpuFaults !== undefined && seriousFaults(gpus).length > 0;
   if (!diagnosis.lasting || isOfGpus || machine.carriesLightsout) return undefined;
   if (decideRepair({ machine, hasTalos: !talos.absent, diagnosis, attempts: attemptsFor(tried, diagnosis.cause) }).is !== "try")

@@ -13,12 +13,12 @@ import {
 import { repairRecord } from "./records.ts";
 import { type Attempt, attemptsFor, type RepairRecord } from "./rules/repair.ts";
 
-/** What the store keeps for the repairs of sick machines. Each change may be repeated. */
+/** What the store keeps for the repairs of unhealthy machines. Each change may be repeated. */
 export interface Repairs {
   of(machine: string): Promise<RepairRecord | undefined>;
   /** Notes an attempt, and forgets those for an earlier cause. */
   note(machine: string, cause: string, attempt: Attempt): Promise<void>;
-  /** What was tried for this cause. A power cycle that another function has done since it began is noted first. */
+  /** The attempts for this cause. First records any power cycle that another function has done since the cause began. */
   triedFor(machine: string, diagnosis: Pick<Diagnosis, "cause" | "causeSince">): Promise<readonly Attempt[]>;
 }
 
@@ -43,16 +43,16 @@ export function createRepairs(store: EventStore): Repairs {
   };
 }
 
-/** A run has switched a machine on. */
+/** A power-on of a machine by a run. */
 interface Start {
   readonly run: string;
   readonly at: number;
   readonly verb: ActVerb;
-  /** The same run had switched it off. */
+  /** The same run had powered the machine off before. */
   readonly wasOn: boolean;
 }
 
-/** The runs that have switched the machine on since this time, or may have, except those for these events. */
+/** The runs that have powered the machine on since this time, or may have. Leaves out runs whose event type matches `except`. */
 export async function startsSince(store: EventStore, machine: string, since: number, except: (type: string) => boolean): Promise<Start[]> {
   const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !except(builtinTypeOf(event)));
   const found = others.map(async ({ run, subject }) => {

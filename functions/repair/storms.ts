@@ -4,16 +4,16 @@ import type { Ports } from "../define.ts";
 import { fromPicture, readOutage } from "../recovery/outage.ts";
 import { nextStorms, stormsIn } from "../rules/storms.ts";
 
-/** What of the runtime is needed to tell storms. */
+/** The parts of the runtime that are needed to detect mass failures. */
 export type StormRuntime = Pick<RuntimeContext, "clock" | "picture" | "specs" | "store">;
 type Sources = Pick<Ports, "inventory" | "cluster" | "policy">;
 
-/** The groups in which too many machines are sick for one cause, or were until recently. */
+/** The groups in which too many machines are unhealthy for the same cause, or were until recently. */
 export const sickStorms = ({ store }: StormRuntime): Storms => createStorms(store, "storms.sick");
 
 /**
- * The groups in which too many machines have fallen sick together for one cause. Held machines do not count, nor do those that are not
- * for a repair.
+ * The groups in which too many machines have become unhealthy together for the same cause. Machines on hold do not count, nor do machines
+ * that no repair level can fix.
  */
 export async function stormyGroups(diagnoses: ReadonlyMap<string, Diagnosis>, runtime: StormRuntime, ports: Sources): Promise<string[]> {
   if (diagnoses.size < 2) return [];
@@ -24,7 +24,7 @@ export async function stormyGroups(diagnoses: ReadonlyMap<string, Diagnosis>, ru
   return [...new Set([...byCause.values()].flatMap((lost) => stormsIn({ meant, lost, failedAt }, ports.policy.storm)))];
 }
 
-/** Notes the storms of these diagnoses, so that every worker knows them until their cooldown is over. */
+/** Stores the mass failures among these diagnoses, so that every Lightsout instance knows them until their cooldown is over. */
 export async function keepSickStorms(
   diagnoses: ReadonlyMap<string, Diagnosis>,
   runtime: StormRuntime,

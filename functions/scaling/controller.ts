@@ -24,7 +24,7 @@ import { type Plan, planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
-/** The time between two rounds if nothing changes while machines are wanted. */
+/** The time between two rounds while nothing changes, but more machines are needed. */
 const busyMs = 10_000;
 /** The shortest pause after a round, because many changes come at once. */
 const gatherMs = 100;
@@ -32,18 +32,18 @@ const gatherMs = 100;
 const againMs = 20_000;
 const watched: readonly Bucket[] = ["capacity", "incidents", "ledger", "runs", "settings"];
 
-/** For how long pods have waited, room has been unused, wakes have been orphaned, and machines have been idle. */
+/** For how long pods have been pending, free capacity has been unused, planned wakes have had no run, and machines have been idle. */
 type ScalingAges = Record<"waiting" | "unused" | "orphaned" | "unneeded", AgeTimers>;
 const noAges = (): ScalingAges => ({ waiting: {}, unused: {}, orphaned: {}, unneeded: {} });
-/** `lastAt` is the last round that saw the pods, on the monotonic clock. */
+/** `lastAt` is the time of the last round that could read the pods, on the monotonic clock. */
 const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGATIVE_INFINITY }));
 
 /**
- * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
- * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
- * machine has not served since it fell asleep.
+ * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when a machine is idle. Every
+ * Lightsout instance watches, because any of them may have to plan, but only the leader publishes. Nothing is watched unless a pool scales
+ * or a machine has not returned to service since it fell asleep.
  *
- * @param quietMs the time between two rounds if nothing changes and no machine is wanted
+ * @param quietMs the time between two rounds if nothing changes and no machine is needed
  */
 export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Controller | undefined> {
   const { clock, picture } = runtime;
@@ -73,7 +73,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
     async reconcile(): Promise<number> {
       const fleet = await ports.capacity.fleet();
       const timers = scalingTimers(runtime);
-      // A machine may have been busy while this process did not look, so all times count from the start again.
+      // A machine may have been busy while this process was not watching, so all timers restart.
       if ((round && !fleet.load) || clock.mono() - timers.lastAt > 3 * quietMs) startAgain();
       if (!fleet.load) return idleMs();
       timers.lastAt = clock.mono();
@@ -84,7 +84,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
   };
 }
 
-/** Returns the work of one round, which returns how soon the next one is due. */
+/** Returns a function that runs one round, and returns the milliseconds until the next round. */
 function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, ages: ScalingAges) {
   const { clock, store } = runtime;
   const records = createScaleRecords(store);
@@ -115,9 +115,9 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, a
 const sleepsToFinish = ({ members, now }: Fleet): Iterable<Member> =>
   members.values().filter((one) => isSleepUnfinished(one) && one.state === "asleep" && !one.run && !backoffOf(one.learned, "sleep", now));
 
-/** The time between two rounds while machines are wanted; `undefined` if none is. */
+/** The time between two rounds while more machines are needed; `undefined` if none is. */
 function intervalMs({ members, wakes }: Fleet, load: Load, plan: Plan): number | undefined {
-  // A question may be open for a day, and its answer starts a round.
+  // An approval request may be open for a day, and the answer starts a round anyway. So such a wake needs no frequent rounds.
   const isWaking = Object.keys(wakes).some((machine) => !waitsForPerson(members.get(machine)?.run));
   if (plan.wakes.length > 0 || plan.onServing.size > 0 || isWaking) return busyMs;
   // Nothing announces that the STOP file is gone, or that a hold has expired.

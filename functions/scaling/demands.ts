@@ -8,14 +8,17 @@ import { airingAt, type Plan } from "./up.ts";
 
 /** A cause must last this long before it wakes a machine. Meanwhile the other pods of a workload arrive, and are planned together. */
 const settleMs = 2000;
-/** How long the scheduler gets to use room that it has. It tries a pod again after 10 s at most. */
+/** How long the scheduler gets to use the free capacity of Nodes in service. It retries a pod after 10 s at most. */
 const schedulerMs = 45_000;
-/** A planned wake is dropped if neither its planner nor its own run is seen for this long. */
+/** A planned wake is dropped if neither the run that planned it nor its own run has been open for this long. */
 const orphanMs = 120_000;
-/** A cause that has failed is remembered this long, also while it has no pods: a CronJob comes again. */
+/** A cause whose wakes have failed is remembered this long, even while it has no pods, because a CronJob will create new ones. */
 const rememberedMs = 30 * dayMs;
 
-/** Returns a function that keeps one record for each cause. That function returns in how many milliseconds the next cause has settled. */
+/**
+ * Returns a function that maintains one demand record for each cause. That function returns the milliseconds until the next cause has
+ * lasted long enough to wake a machine.
+ */
 export function createDemandKeeper(
   records: ScaleRecords,
   clock: Clock,
@@ -28,12 +31,12 @@ export function createDemandKeeper(
 
   return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
     const { demands, now } = fleet;
-    // Without displaced pods: the scheduler has not seen them, so they say nothing about its refusals.
+    // The pods of unresponsive Nodes are left out: the scheduler has not tried to place them, so it cannot have refused them.
     const pending = Map.groupBy(load.pending, ({ workload }) => workload);
     const settlesIn = settlingTimes(fleet, load, waiting);
     // While the number of its pending pods changes, the scheduler is still working on a workload.
     const unmoved = (cause: string) => `${cause} ${pending.get(cause)?.length}`;
-    // The members of a gang leave their room unused until all have some.
+    // The pods of a gang are not scheduled until there is room for all of them.
     const hasRoom = (pods: readonly PendingPod[]) => pods[isGang(pods) ? "every" : "some"](({ name }) => onServing.has(name));
     const unusedFor = unused([...pending].flatMap(([cause, pods]) => (hasRoom(pods) ? unmoved(cause) : [])));
     const waking = new Set(Object.values(fleet.wakes).flatMap((wake) => (wake.servesSince === undefined ? wake.causes : [])));
@@ -57,7 +60,7 @@ export function createDemandKeeper(
       (cause) => nextOf(cause, demands.get(cause)) !== demands.get(cause),
     );
     await forEachConcurrently(changed, 16, (cause) =>
-      // If the record is newer than the picture, the next round judges it.
+      // If the stored demand is newer than the fleet picture, leave it for the next round.
       records.changeDemand(cause, (stored) => (isSameJson(stored, demands.get(cause)) ? nextOf(cause, stored) : stored)),
     );
     await judgeWakes(fleet, pending, judge);
@@ -84,7 +87,7 @@ function settlingTimes(fleet: Fleet, load: Load, waiting: Ages<string>): Readonl
   return settlesIn;
 }
 
-/** Returns a function that ends the planned wakes that are over, and remembers those that did not help their causes. */
+/** Returns a function that removes the planned wakes that are over, and records the wakes that did not help their causes. */
 function createWakeJudge(records: ScaleRecords, clock: Clock, timers: AgeTimers) {
   const ages = agesIn(clock, timers);
   return async (fleet: Fleet, pending: ReadonlyMap<string, readonly PendingPod[]>, judge: Judge) => {
@@ -92,7 +95,7 @@ function createWakeJudge(records: ScaleRecords, clock: Clock, timers: AgeTimers)
     const over = Object.entries(wakes).filter(
       ([, wake]) => wake.servesSince !== undefined || !(open.has(wake.run) || open.has(wake.planner)),
     );
-    // A gang starts only when its last machine serves.
+    // A gang starts only when its last machine is in service, so its wakes are not judged before that.
     const booting = Object.entries(wakes).filter(
       ([name, wake]) => wake.servesSince === undefined && !waitsForPerson(members.get(name)?.run),
     );

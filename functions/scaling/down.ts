@@ -14,7 +14,7 @@ const maxAtOnce = 10;
 /** How often the machines to drain are chosen. Choosing is costly: it computes a placement for each candidate. */
 const chooseEveryMs = 30_000;
 
-/** A machine does not fall asleep this long before a timed wake. */
+/** A machine is not put to sleep if it has a timed wake within this time. */
 const wantedSoonMs = 10 * 60_000;
 
 /** A sleep that is shorter than a few boots costs more than it saves. */
@@ -28,9 +28,10 @@ export const sleepsLeft = ({ members }: Fleet): number =>
   );
 
 /**
- * Returns a function that judges every serving machine of the pools that scale. It only proposes: `sleep` checks everything again.
+ * Returns a function that decides, for every machine in service in a pool that scales, whether it stays awake or when it sleeps. This is
+ * only a proposal: the `sleep` runbook checks everything again.
  *
- * @param drills whether a machine needs a passed drill
+ * @param drills whether a machine must have passed a drill before it sleeps
  */
 export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean, timers: AgeTimers = {}) {
   const unneeded = agesIn(clock, timers);
@@ -38,7 +39,7 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 
   return (fleet: Fleet, load: Load, plan: Plan): ReadonlyMap<string, IdleVerdict> => {
-    // A slow answer must not delay the scaler, which also wakes machines.
+    // The storage is read in the background, because a slow answer must not delay the scaler, which also wakes machines.
     void storageNodes.refresh();
     const storage = storageNodes.last();
     const verdicts = new Map<string, IdleVerdict>();
@@ -71,7 +72,7 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
 
 const isEmpty = ({ node }: Member) => node?.pods.length === 0;
 
-/** Names one pod, and the same one for as long as it runs: every new text is a write to the store. */
+/** Names one pod that keeps the machine awake. Keeps naming the same pod while it runs, because every new text is a write to the store. */
 function whatItRuns({ learned, node, scale }: Member): string {
   const pods = node?.pods ?? [];
   const unmovable = scale?.drain ? pods.filter((pod) => pod.unmovable) : [];
@@ -105,7 +106,7 @@ function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
   return reasons;
 }
 
-/** The Nodes that have the room for displaced pods, each with the reason to stay awake. */
+/** The Nodes that have room for the pods of an unresponsive Node, each with the reason to stay awake. */
 function awaitedPods({ displaced }: Fleet, { afterOthers, onServing }: Plan): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>();
   for (const { lostNode, name } of displaced) {
@@ -122,7 +123,7 @@ export function whyItStays(member: Member, now: number, storage: StorageNodes, d
   const reasons = [
     neverSleeps(machine, scale),
     typeof storage === "string" ? storage : storage.get(machine.node),
-    // With trust observe no drill can be run, and people want to see what sleep would save before they raise the trust.
+    // With trust `observe` no drill can run, and operators want to see what sleep would save before they raise the trust.
     drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
     member.restricted,
     scale?.by === "orders" && otherScaler(scale),
@@ -135,7 +136,10 @@ export function whyItStays(member: Member, now: number, storage: StorageNodes, d
   return reasons.find((reason) => typeof reason === "string");
 }
 
-/** The machines whose pods all have room on machines that stay awake. Earlier choices come first, so that their time keeps counting. */
+/**
+ * The machines whose pods all have room on machines that stay awake. Machines that were chosen earlier come first, so that their idle
+ * timers keep running.
+ */
 function chooseDrainable(
   free: readonly Member[],
   { members }: Fleet,
@@ -163,7 +167,7 @@ function chooseDrainable(
 /** Lets as many of a pool's idle machines sleep as its minimum allows. */
 function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, IdleVerdict][] {
   const spare = members.filter(isInService).length - minimum;
-  // Observed machines do not really sleep. They come last, so that they keep no other one awake.
+  // Machines with trust `observe` do not really sleep. They come last, so that they do not keep another machine awake.
   const inOrder = cheapestFirst(idle)
     .toReversed()
     .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));

@@ -8,11 +8,11 @@ import type { IdleVerdict } from "./down.ts";
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */
 const toleranceMs = 10_000;
 
-/** Returns a function that records what a round has seen, and restores the Nodes of sleepers that started without a wake. */
+/** Returns a function that records what a round has seen, and restores the Nodes of sleeping machines that started without a wake. */
 export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<Ports, "capacity" | "scheduling">) {
   const templates = createAges<Template | undefined>(clock);
   const remembered = new WeakSet<Template>();
-  /** The sleeps whose labels and taints were given back to a machine that started although it is meant to be off. */
+  /** The run ids of the sleeps whose saved labels and taints were restored, because the machine started although it is meant to be off. */
   const restored = new Set<string>();
 
   const noteFoundOn = async (member: Member) => {
@@ -47,8 +47,9 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
 
   return async (fleet: Fleet, verdicts: ReadonlyMap<string, IdleVerdict>): Promise<void> => {
     const members = [...fleet.members.values()].filter(({ learned, scale }) => scale ?? learned.sleep);
-    // Time does not count while a run works on a machine: its Node may have a label that ends with the run, such as a request to reboot.
-    // Nor while it is meant to sleep: if it has started by itself, its new Node lacks the labels that the wake restores.
+    // A Node's template does not count as steady while a run works on the machine: the Node may have a label that ends with the run, such
+    // as a reboot request. Nor does it count while the machine is meant to sleep: if the machine has started by itself, its new Node lacks
+    // the labels that a wake restores.
     const steadyFor = templates(members.map(({ learned, node, run }) => (run || learned.sleep ? undefined : node?.template)));
     await forEachConcurrently(members, 16, async (member) => {
       await noteFoundOn(member);
@@ -64,7 +65,7 @@ const shadowMs = 30 * dayMs;
 const maxShadows = 300;
 const maxPods = 10;
 
-/** What people are shown of a verdict. What has not changed is the same value as before. */
+/** The fields of a verdict that operators see. A field that has not changed keeps its previous value, so that `!==` detects a change. */
 function shown(member: Member, verdict: IdleVerdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
   const { learned } = member;
   const inMs = verdict && "inMs" in verdict ? verdict.inMs : undefined;
@@ -77,7 +78,7 @@ function shown(member: Member, verdict: IdleVerdict | undefined, now: number): P
   };
 }
 
-/** The times in which the machine would have slept, each with the pods that came before it could have booted. */
+/** The periods in which a machine with trust `observe` would have slept, each with the pods that would have had to wait for its boot. */
 function shadowOf({ bootMs, learned: { wouldSleep }, node, observed, watts }: Member, inMs: number | undefined, now: number) {
   const spans = wouldSleep ?? [];
   const last = spans.at(-1);

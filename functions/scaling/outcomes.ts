@@ -17,10 +17,10 @@ import { isPlanned } from "../rules/acts.ts";
 /** After this many failed wakes in a row, the machines are unlikely to be at fault. */
 const maxFailures = 2;
 
-/** How long the scaler leaves a machine alone after a wake or a sleep that ended like this. */
+/** How long the scaler leaves a machine alone after a wake or a sleep that ended with this status. */
 const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
 
-/** Each sleep cordons, and may evict pods. So the pause doubles while sleeps do not succeed, up to this. */
+/** Each attempt to sleep cordons the Node, and may evict pods. So the pause doubles after each unsuccessful sleep, up to this limit. */
 const longestPauseMs = 6 * 3_600_000;
 
 const isRefusalByBattery = (entry: Entry): boolean =>
@@ -28,7 +28,10 @@ const isRefusalByBattery = (entry: Entry): boolean =>
 
 type Kind = Backoff["of"];
 
-/** Returns a function that updates the records after a wake or a sleep, however it ended. It says which of the two the run was, if any. */
+/**
+ * Returns a function that updates the records after a wake or a sleep, whatever its outcome. That function returns which of the two the run
+ * was, or `undefined` for any other run.
+ */
 export function createOutcomeRecorder(
   { clock, ledger, store }: Pick<RuntimeContext, "clock" | "ledger" | "store">,
   ports: Pick<Ports, "capacity">,
@@ -49,7 +52,7 @@ export function createOutcomeRecorder(
   const callOffSleep = async (machine: string, run: string) => {
     const since = new Date(clock.now()).toISOString();
     await ledger.change(machine, (now) => {
-      // Without the run's turn, a worker that was suspended cannot write *asleep* afterwards.
+      // Remove the run's `turn`, so that a Lightsout instance that was suspended cannot write *asleep* afterwards.
       const { turn, ...rest } = now;
       return endAsleep(turn === run ? rest : now, { why: "its sleep was cancelled", by: "Lightsout", since }, run);
     });
@@ -78,7 +81,7 @@ export function createOutcomeRecorder(
     const kind = isEventOf(wakeRequested, started.event) ? "wake" : isEventOf(sleepRequested, started.event) ? "sleep" : undefined;
     if (!kind) return undefined;
     const isRefusedOrder = finished.status === "refused" && !isPlanned(started);
-    // On battery, the planner itself waits until mains is back.
+    // A refusal on battery needs no backoff, because the planner itself waits until utility power is back.
     if (!isRefusedOrder && !entries.some(isRefusalByBattery)) await backOff(machine, run, kind, finished);
     if (kind === "wake") await endPlannedWake(machine, run, finished.status);
     else if (lastDisruption(entries) === undefined) await callOffSleep(machine, run);

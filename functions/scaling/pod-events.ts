@@ -4,10 +4,10 @@ import type { Fleet } from "../fleet/fleet.ts";
 import { arrivalText, readyAt, startOf } from "./arrival.ts";
 import type { Plan } from "./up.ts";
 
-/** Only so many pods are told of one wake, and so many in one round, so that a large job does not flood the API. */
+/** Limits the pods that get an Event, for one wake and in one round, so that a large job does not flood the API server. */
 const maxPerWake = 20;
 const maxPerRound = 100;
-/** How long a namespace is left alone that has refused an Event. */
+/** After a namespace has refused an Event, no Events are written there for this long. */
 const refusedMs = 10 * 60_000;
 const timeoutMs = 20_000;
 
@@ -16,8 +16,8 @@ type Notice = { readonly pod: string; readonly run: string; readonly message: st
 const namespaceOf = (pod: string): string => pod.slice(0, pod.indexOf("/"));
 
 /**
- * Returns a function that writes an Event on the pending pods for which a machine is starting. It returns at once, because no wake may
- * wait for that. What is remembered here only saves requests: the cluster keeps one Event for a pod and a wake.
+ * Returns a function that writes an Event on the pending pods for which a machine is starting. That function returns at once, because
+ * Events must not delay a wake. The maps below only avoid needless requests: the cluster keeps one Event per pod and wake anyway.
  */
 export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "log">, scheduling: Scheduling) {
   const told = new Map<string, Set<string>>();

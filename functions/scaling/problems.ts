@@ -8,7 +8,7 @@ import { heldCauses, wattsBudgetOf } from "./up.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;
 
-/** What scaling needs a person for. */
+/** Finds the scaling problems that need an operator. */
 export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
   const { demands, load, members, now, pools } = fleet;
   if (!load) {
@@ -102,7 +102,7 @@ function stoppedPools({ pools }: Fleet): Problem[] {
   });
 }
 
-/** A person is told after this many sleeps in a row that did not succeed. */
+/** A problem is reported after this many unsuccessful sleeps in a row. */
 const maxTries = 3;
 
 function sleepless({ members, now }: Fleet): Problem[] {
@@ -122,10 +122,13 @@ function sleepless({ members, now }: Fleet): Problem[] {
   );
 }
 
-/** Each shape is compared with each sleeper, so only this many are. */
+/** Limits the pod shapes that are checked, because each is compared with every sleeping machine. */
 const maxShapes = 50;
 
-/** Finds a pod for which nothing wakes although a sleeper fits. Leaves out causes and sleepers that have an entry of their own. */
+/**
+ * Finds a pending pod that fits on a sleeping machine which may not be woken. Leaves out the causes and machines that are reported as
+ * separate problems.
+ */
 function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Problem[] {
   const { demands, load, members, now, wakes } = fleet;
   const handled = new Set([...heldCauses(fleet).keys(), ...Object.values(wakes).flatMap(({ causes }) => causes)]);

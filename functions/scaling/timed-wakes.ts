@@ -3,11 +3,12 @@ import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from ".
 import { type Demand, openRequests, type Times } from "../fleet/records.ts";
 import { isBootMeasured } from "./arrival.ts";
 
-// A timed wake is a request for one machine that begins later. It is only a record, so it holds nothing and needs no worker meanwhile.
+// A timed wake is a request for one machine that begins later. Until then it is only a record, so it claims no machine and needs no running
+// Lightsout instance.
 
 type TimedWake = Times & { readonly cause: string; readonly machine: string };
 
-/** For the steps before the power comes on, and for a boot that is slower than the last. */
+/** Extra time for the steps before the power-on, and for a boot that is slower than the last one. */
 const marginMs = 60_000;
 
 const iso = (at: number): string => new Date(at).toISOString();
@@ -23,8 +24,8 @@ export const nextTimedMs = ({ demands, now }: Fleet): number =>
   (timedWakes(demands, now).find(({ from }) => from > now)?.from ?? Number.POSITIVE_INFINITY) - now;
 
 /**
- * When the machine must start to serve at `at`. Machines start `staggerMs` apart, so each further one for the same time starts earlier.
- * Without a measured boot, it starts at `at`.
+ * When the machine must be powered on to be in service at `at`. Machines start `staggerMs` apart, so each further machine for the same time
+ * starts earlier. A machine whose boot has not been measured starts at `at`.
  */
 export function timesFor(member: Member, { demands, now }: Fleet, order: { at: number; forMs: number; staggerMs: number }): Times {
   const { at, forMs, staggerMs } = order;
@@ -41,7 +42,7 @@ export function timedText({ at, from, until }: Times, now: number): string {
   return `starts at ${iso(from)} to be ready at ${iso(at)}, and ${stays}`;
 }
 
-/** The answer to an order, with what would keep the machine from being there in time. */
+/** The reply to a request for a timed wake, including anything that would keep the machine from being ready in time. */
 export function orderedText(member: Member, times: Times, now: number): string {
   const { bootMs, name } = member;
   const isLate = times.from <= now && member.state !== "serving";
@@ -50,7 +51,7 @@ export function orderedText(member: Member, times: Times, now: number): string {
   return `${name} ${timedText(times, now)}${block === undefined ? boot : `. Waking is currently blocked: ${block}`}`;
 }
 
-/** The timed wakes that are due and do not happen. A quarantine and a question have entries of their own. */
+/** The timed wakes that are due but are not happening. Quarantines and approval requests are reported separately. */
 export function findMissedWakes({ demands, members, now }: Fleet): Problem[] {
   const due = new Map(timedWakes(demands, now).flatMap(({ at, from, machine }) => (from <= now ? [[machine, at]] : [])));
   const missed = [...due].flatMap(([machine, at]) => {
@@ -70,7 +71,10 @@ export function findMissedWakes({ demands, members, now }: Fleet): Problem[] {
   );
 }
 
-/** What is left of a request that has ended: nothing, unless it is a timed wake that its machine has slept through. That stays for a day. */
+/**
+ * The record to keep after a request has ended. There is none, unless the request is a timed wake that its machine slept through. That
+ * record is kept for a day.
+ */
 export function afterPeriod(demand: Demand, { members, now }: Fleet): Demand | undefined {
   const { cause, request, since } = demand;
   const member = members.get(request?.machine ?? "");

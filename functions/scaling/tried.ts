@@ -5,7 +5,7 @@ import { type Demand, isAboutAsMuch, type Tried } from "../fleet/records.ts";
 import { nodeName, whyNot } from "./rules/fit.ts";
 import { whyNotBeside } from "./rules/neighbours.ts";
 
-/** A person is told when so many kinds of machine have not helped a workload. */
+/** A workload stops waking machines, and an operator is notified, when this many kinds of machine have not helped it. */
 const maxTried = 3;
 
 const idOf = ({ shape }: Pod): string => shape.basis ?? shape.id;
@@ -13,7 +13,7 @@ const digests = new WeakMap<Template, string>();
 /** Serial numbers, times and a request for a reboot say nothing about the kind of a machine. */
 const isIncidental = (key: string): boolean => /uuid|serial|timestamp$|\/reboot$/i.test(key);
 
-/** What a pod can see of a machine apart from its size, without what only names it. */
+/** A digest of a machine's labels, taints and devices. It leaves out the machine's size, and values that only identify the machine. */
 function digestOf(template: Template): string {
   const { labels, node, room, taints } = template;
   const names = (value: string) => value === node || value === labels["kubernetes.io/hostname"];
@@ -26,7 +26,10 @@ function digestOf(template: Template): string {
   return digests.get(template) ?? "";
 }
 
-/** The wake that has shown that a machine does not help a pod: its own, or that of a machine which the pod cannot tell from it. */
+/**
+ * The earlier wake which showed that a machine does not help a pod. It is either the wake of this machine, or that of a machine which looks
+ * the same to the pod.
+ */
 export const triedLike = ({ learned: { template }, name }: Member, pod: Pod, demand: Demand | undefined): Tried | undefined =>
   demand?.tried?.find(
     ({ kind, machine, shapes }) =>
@@ -45,7 +48,7 @@ export function keepingOff(values: readonly string[]): (pod: Pod) => Pod {
   };
 }
 
-/** The pods, kept from the machines that have not helped them. */
+/** The pods, changed so that they do not fit on the machines that have failed to help them. */
 export function withoutTried(pods: readonly Pod[], { demands, members }: Fleet): Pod[] {
   const known = new Map<string, (pod: Pod) => Pod>();
   return pods.map((pod) => {
@@ -60,7 +63,7 @@ export function withoutTried(pods: readonly Pod[], { demands, members }: Fleet):
   });
 }
 
-/** Stops a cause because of the wakes that it remembers. */
+/** Stops a cause from waking machines, and gives its unsuccessful wakes as the reason. */
 function stop(demand: Demand, at: number, more: string): Demand {
   const { tried = [] } = demand;
   const why = [...tried.map((one) => one.why), more].join("; ");
@@ -70,7 +73,7 @@ function stop(demand: Demand, at: number, more: string): Demand {
   };
 }
 
-/** Remembers a wake that did not help. Machines of one kind that woke together are one attempt. */
+/** Records a wake that did not help. Machines of one kind that woke together count as one attempt. */
 export function withTried(demand: Demand, next: Tried): Demand {
   const { kind, machine, shapes } = next;
   const isSame = (one: Tried) =>
@@ -80,11 +83,11 @@ export function withTried(demand: Demand, next: Tried): Demand {
   return remembered.tried.length < maxTried ? remembered : stop(remembered, next.at, `no more than ${maxTried} kinds of machine are tried`);
 }
 
-/** Judges wakes and causes by one picture of the cluster. */
+/** Judges wakes and causes against one snapshot of the cluster. */
 export interface Judge {
-  /** What to remember if a wake did not help its cause. `undefined` if it did, or if other pods have taken the room. */
+  /** The record of a wake that did not help its cause. `undefined` if the wake helped, or if other pods have taken the room. */
   wakeOf(cause: string, machine: string): Tried | undefined;
-  /** Stops a cause for which no kind of machine is left, or lets a stopped one go on. Returns the same object if neither is due. */
+  /** Stops a cause for which no kind of machine is left, or resumes a stopped cause. Returns the same object if nothing changes. */
   demand(demand: Demand): Demand;
 }
 
@@ -116,16 +119,16 @@ export function createJudge(
     const open = podsOf(demand.cause).filter((pod) => !triedLike(member, pod, demand));
     return anyFits(open, learned.template);
   };
-  /** The machines whose template has changed since then, and fits a pod. */
+  /** The machines whose template has changed after `since`, and now fits a pod of the cause. */
   const fitAnew = (cause: string, since: number): Member[] => {
     const pods = podsOf(cause);
     const fits = ({ learned: { template, templateAt = 0 } }: Member) => template && templateAt > since && anyFits(pods, template);
     return pods.length === 0 ? [] : members.values().filter(fits).toArray();
   };
-  /** A machine that was tried and still has room needs no second wake to show what its change is worth. */
+  /** Whether a machine that was tried is awake and has room. The scheduler then shows whether its change helps, without another wake. */
   const isOnTrial = ({ name, node }: Member, { cause, tried = [] }: Demand): boolean =>
     tried.some(({ machine }) => machine === name) && takesPods(node) && anyFits(podsOf(cause), node.template, node.free);
-  /** Whether a pod has come to a woken machine after all, or the pods have changed. */
+  /** Whether a stop no longer applies: a pod has been scheduled on the woken machine after all, or the pods have changed. */
   const isOutdated = (cause: string, { machine = "", shapes = [] }: NonNullable<Demand["stopped"]>): boolean =>
     runs(machine, cause) || podsOf(cause).some((pod) => !shapes.includes(idOf(pod)));
 
@@ -143,7 +146,7 @@ export function createJudge(
       const hasOtherDaemons =
         !isSameJson(before.daemons, template.daemons) && pods.some(({ shape }) => !whyNot(shape, before, before.room, selects));
       if (anyFits(pods, before) || hasOtherDaemons) return { ...tried(`, but has changed: ${misfit}`), kind };
-      // How much storage a machine has left shows only while it is awake.
+      // A machine's free storage is known only while the machine is awake.
       return pods.every(({ shape }) => shape.basis && whyNot(shape, template, template.room, selects))
         ? tried(`, but ${misfit}`)
         : undefined;

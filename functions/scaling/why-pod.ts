@@ -19,14 +19,14 @@ type Other = Reason & { readonly machine: string; readonly is?: "blocked" | "ful
 export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod {
   const said = explain(pod, fleet, load, plan);
   const { tried = [], refused, stopped } = fleet.demands.get(pod.workload) ?? {};
-  // Which devices are parts of one card shows only in the slices, so this is said when a guess has been wrong.
+  // Only the ResourceSlices show which devices are parts of one card, so this limit is mentioned only after a prediction was wrong.
   const parts = pod.shape.devices.length > 0 && (refused ?? tried.length > 0) ? ["devices that share counters"] : [];
   const unmodelled = [...(pod.unmodelled ?? []), ...parts];
   const notes = [
     ...(stopped ? [] : tried.map(({ why }) => why)),
     ...(unmodelled.length > 0 ? [`Lightsout does not evaluate ${unmodelled.join("; nor ")}`] : []),
   ];
-  // The command at the end of an answer stays there.
+  // The suggested command must come last in the answer, after the notes.
   const next =
     said.reason === "stopped" ? `. Next: lightsout ${stopped ? `scale retry ${shellWord(pod.workload, "last")}` : "questions"}` : "";
   const lostNode = lostNodeOf(pod, fleet);
@@ -97,7 +97,7 @@ export const whyAway = ({ node, restricted, run }: Member): string =>
 function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placing, vetoed }: Plan, target: Member | undefined): Other[] {
   const { demands, members, now } = fleet;
   const beside = whyNotBeside([pod], load);
-  // A machine that already wakes for this pod is compared as the sleeper that it was.
+  // A machine that is already waking for this pod is compared as if it were still asleep.
   const woken = target?.planned?.causes.includes(pod.workload) && target.state !== "asleep" ? asSleeper(target) : [];
   const compared = whyNotOthers(pod, { ...placing, sleepers: [...placing.sleepers, ...woken] }, placement);
   const sleepers = new Map(compared.map(({ machine, ...reason }) => [machine, reason]));

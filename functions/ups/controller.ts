@@ -30,12 +30,12 @@ const storeEveryMs = 60_000;
 const askClusterMs = 300_000;
 const storageKey = "ups-storage";
 
-/** By UPS: since when it has been on its present supply, and when it was last read. On the monotonic clock. */
+/** For each UPS: since when it has been on its current power source, and when it was last read. On the monotonic clock. */
 const supplyTimers = defineTimers(() => new Map<string, { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number }>());
 
 /**
- * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
- * continues from the store: it has the stages that were reached, and the ledger has the machines that are shed.
+ * Reads every UPS, stores its state, and requests that machines are shut down and powered back on. Only the leader does this. A new leader
+ * continues from the store, which has the stages that were reached and, in the ledger, the machines that were shut down.
  */
 export function upsController(
   worker: Worker,
@@ -93,7 +93,10 @@ export function upsStorageController(
   return { name: "ups-storage", task: "record which machines hold storage", runsOn: "all", everyMs: askClusterMs, reconcile };
 }
 
-/** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */
+/**
+ * Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while the UPS can be
+ * read.
+ */
 function createReader(
   supply: Supply,
   { clock, log, picture, store }: Pick<RuntimeContext, "clock" | "log" | "picture" | "store">,
@@ -114,7 +117,7 @@ function createReader(
     const at = clock.mono();
     const last = supplyTimers({ picture }).get(name);
     const same = last?.on === on && at - last.at < gapMs ? last : { since: at, at };
-    // A few missed readings do not start the count again.
+    // A few missed readings do not restart the timer.
     if (on !== "unknown") supplyTimers({ picture }).set(name, { on, since: same.since, at });
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
     const bmcsAnswer = on === "unknown" && (await doMostBmcsAnswer());

@@ -11,50 +11,50 @@ import {
   type Worker,
 } from "#events";
 
-/** The run that was last ordered for a machine. */
+/** The run that was last requested for a machine. */
 export interface Order {
   readonly run: string;
-  /** An order for another cause does not count. */
+  /** Identifies the need for the run. A request for another cause does not count. */
   readonly cause: string;
   readonly attempt: number;
-  /** Monotonic time at which it was ordered, last seen frozen, or seen to end. */
+  /** Monotonic time at which the run was requested, last seen frozen, or seen to end. */
   readonly at: number;
-  /** Absent until a worker has begun the run. */
+  /** Absent until a Lightsout instance has begun the run. */
   readonly summary?: RunSummary | undefined;
 }
 
-/** Whether the order's run has ended, in any way. */
+/** Whether the requested run has ended, in any way. */
 export const hasEnded = ({ summary }: Order): boolean => summary?.status === "finished";
-/** Whether the order's run has ended with this status. */
+/** Whether the requested run has ended with this status. */
 export const endedAs = ({ summary }: Order, status: RunStatus): boolean =>
   summary !== undefined && outcomeOfRun(summary)?.status === status;
-/** Whether a freeze or the STOP file holds the order's run back. */
+/** Whether a freeze or the STOP file blocks the requested run. */
 export const isFrozen = ({ summary }: Pick<Order, "summary">): boolean => summary?.status === "waiting" && summary.guard === "freeze";
 
-/** Why an order makes no progress: a guard holds it back, or its run has ended without success. */
+/** Why a request makes no progress: a guard blocks its run, or the run has ended without success. */
 export function obstacle(order: Order): string | undefined {
   const { guard, reason, status } = order.summary ?? {};
   return (hasEnded(order) ? !endedAs(order, "ok") : status === "waiting" && guard !== undefined) ? reason : undefined;
 }
 
-/** A machine that is not switched as the UPS demands, and why. */
+/** A machine that has not been powered off or on as the state of its UPS requires, and why. */
 export interface Stuck {
   readonly machine: string;
   readonly why: string;
 }
 
-/** The machine with the reason, if its order has an obstacle or is late. */
+/** The machine with the reason, if its requested run is blocked, has failed or is late. */
 export function stuckOf(machine: string, order: Order, isLate: boolean): Stuck[] {
   const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not started") : undefined);
   return why === undefined ? [] : [{ machine, why }];
 }
 
-/** The orders by function and machine. */
+/** The requests by function and machine. */
 const orderTimers = defineTimers((): Record<string, Map<string, Order>> => ({}));
 
 /**
- * Orders runs of one function, and follows them. This is kept in memory only: another worker finds the unfinished runs in the store, and a
- * second run on a machine finds nothing left to do.
+ * Requests runs of one function, and tracks them. The requests are kept only in memory: another Lightsout instance finds the unfinished
+ * runs in the store, and a second run on a machine finds nothing left to do.
  */
 export function createOrders<Data extends { machine: string }>(
   { runs, runtime }: Worker,
@@ -70,7 +70,7 @@ export function createOrders<Data extends { machine: string }>(
   };
   return {
     of: (machine: string) => current().get(machine),
-    /** Reads how far the runs are. `causes` has every machine that needs a run now; the others are forgotten. */
+    /** Updates the state of the runs. `causes` has every machine that needs a run now; the requests for other machines are dropped. */
     async update(causes: ReadonlyMap<string, string>): Promise<void> {
       const orders = current();
       for (const [machine, { cause }] of orders) if (causes.get(machine) !== cause) orders.delete(machine);

@@ -10,13 +10,13 @@ const flickerMs = 30_000;
 interface Fed {
   /** The machines that were shut down, and wait for a UPS that cannot be read. */
   readonly stranded: readonly string[];
-  /** The one of them that runs the NUT server. */
+  /** The machine in `stranded` that runs the NUT server. */
   readonly host?: string | undefined;
-  /** The site has lost power, which is a problem of its own. */
+  /** The whole site has lost power, which is reported as a separate problem. */
   readonly isBlackout: boolean;
 }
 
-/** Machines that only a person can start, because Lightsout waits for a NUT server that may need them. */
+/** Reports machines that only an operator can start, because Lightsout waits for a NUT server that may depend on them. */
 function strandedProblem({ isOutlasted, name }: UpsSeen, { host, stranded }: Fed): Problem {
   const sign = isOutlasted ? ". Its battery would be empty by now, and the BMCs still respond" : "";
   return {
@@ -31,7 +31,7 @@ function strandedProblem({ isOutlasted, name }: UpsSeen, { host, stranded }: Fed
   };
 }
 
-/** What people must know about a UPS. A flicker and a single missed reading are left out. */
+/** The problems of a UPS. A brief power dip and a single missed reading are not reported. */
 export function problemsOfUps(seen: UpsSeen, now: number, fed: Fed): Problem[] {
   const { at = 0, discharge, isOutlasted, name, on, outage, reading } = seen;
   const evidence = reading ? readingText(reading) : (seen.why ?? "");
@@ -60,7 +60,7 @@ export function problemsOfUps(seen: UpsSeen, now: number, fed: Fed): Problem[] {
   return [{ ...about, severity: on === "battery" ? "urgent" : "normal", what }];
 }
 
-/** One entry for all machines that are not shut down, or not brought back. */
+/** One problem for all machines that could not be shut down, or powered back on. */
 export function problemsOfStuck(way: "off" | "back", stuck: readonly Stuck[]): Problem[] {
   const [first] = stuck;
   if (!first) return [];

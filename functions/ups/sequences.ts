@@ -18,7 +18,7 @@ import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
 import { batteryReason, dueSince, type UpsSeen } from "./rules/battery.ts";
 
-/** What is known in one round of the watcher. */
+/** What is known in one round of the UPS controller. */
 export interface Round {
   readonly seen: readonly UpsSeen[];
   feedsOf(machine: string): readonly UpsSeen[];
@@ -30,7 +30,7 @@ export interface Round {
 /** How long the next group waits for a machine to go off; less if the battery is low. */
 const groupMs = { usual: 180_000, low: 45_000 };
 
-/** Returns a function that orders the next shutdowns in each round: workers, then storage, then control planes. */
+/** Returns a function that requests the next shutdowns in each round: worker Nodes, then storage, then control planes. */
 export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inventory">): (round: Round) => Promise<Stuck[]> {
   const { clock, picture } = worker.runtime;
   const orders = createOrders(worker, "battery-off", batteryOffRequested);
@@ -46,7 +46,8 @@ export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inven
     const [powers, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
     const needsOrder = (name: string) => {
       const [order, entry, power] = [orders.of(name), entryOf(name), powerRecord.in(powers, name)];
-      // A shed machine is checked again, because it may have started with mains since its power was read.
+      // A machine that was shut down for the battery is checked again. It may have started when utility power returned, after its power
+      // state was last read.
       if (!order) return !(entry?.want === "off" && !entry.shed && power?.state === "off" && !claims.has(encodeToken(name)));
       const isOnAgain = power?.state === "on" && (power.since ?? "") > (order.summary?.updatedAt ?? "");
       return orders.mayRepeat(order) && (!endedAs(order, "ok") || isOnAgain);
@@ -75,7 +76,7 @@ export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inven
   };
 }
 
-/** Returns a function that orders the next machine back in each round: storage first, then in the order of a cold start. */
+/** Returns a function that requests the next power-on in each round: storage first, then in the order of a cold start. */
 export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "policy">): (round: Round) => Promise<Stuck[]> {
   const { inventory, policy } = ports;
   const { clock } = worker.runtime;
@@ -92,7 +93,7 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
       if (fresh !== undefined) return fresh;
       const boots = (name: string) => {
         const order = orders.of(name);
-        // Before the control planes run, no machine can be seen to serve. It only gets the time to boot.
+        // Before the control planes run, no Node can become Ready. So such a machine only gets its `bootTime`.
         const within = index < etcdAt ? inventory.machine(name).bootTime : bootTimeout(name, ports);
         return order?.attempt === 0 && !hasEnded(order) && !obstacle(order) && clock.mono() - order.at < milliseconds(within);
       };
@@ -108,7 +109,7 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
     // Otherwise all machines would start at once when the freeze ends.
     if (frozen) lastAt = clock.mono();
     for (const machine of causes.keys()) {
-      // The freeze also holds back those whose turn has not come.
+      // The freeze also blocks the machines whose turn has not come.
       const order = orders.of(machine) ?? frozen;
       if (!order) continue;
       const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootTimeout(machine, ports));
@@ -124,7 +125,10 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
   };
 }
 
-/** The shed machines that are off, and wait for a UPS that cannot be read. `host` is the one that runs its NUT server. */
+/**
+ * The machines that were shut down for the battery, are still off, and wait for a UPS that cannot be read. `host` is the machine among them
+ * that runs the NUT server.
+ */
 export function findStranded(
   { name, on }: UpsSeen,
   supplies: readonly Supply[],
@@ -140,7 +144,10 @@ export function findStranded(
   return { stranded, host: stranded.find((machine) => machine === supply.host) };
 }
 
-/** `causes` has the shed machines whose mains is steady again. `stuck` has those that cannot be brought back. */
+/**
+ * Of the machines that were shut down for the battery, `causes` has those whose utility power is steady again, and `stuck` has those that
+ * cannot be powered back on.
+ */
 function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) {
   const causes = new Map<string, string>();
   const stuck: Stuck[] = [];
@@ -149,7 +156,7 @@ function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) 
     if (!shed || !inventory.has(machine)) continue;
     const feeds = feedsOf(machine);
     if (feeds.length === 0) stuck.push({ machine, why: "it is no longer assigned to a UPS in the configuration" });
-    // A missed reading takes `steady` away, but only a new outage ends this entry.
+    // Tests `outage` instead of `steady`, which a missed reading clears. Only a new outage should end this problem.
     if (quarantine && feeds.some(({ outage }) => !outage)) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
     if (!quarantine && feeds.some(({ steady }) => steady)) causes.set(machine, since);
   }

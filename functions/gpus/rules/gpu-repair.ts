@@ -11,7 +11,7 @@ export const repairsGpus = ({ inventory, policy }: { readonly inventory: Invento
 
 /** What a repair does next, and what it has found. */
 export type GpuDecision = {
-  /** `prove`: the machine was restarted, and no fault has shown since. `stay-aside`: a GPU was set aside earlier. */
+  /** `prove`: the machine was restarted, and no fault has occurred since. `stay-aside`: a GPU was taken out of service earlier. */
   readonly next: "nothing" | "stay-aside" | "prove" | "set-aside" | RestartLevel;
   readonly why: string;
   /** The ids of the open faults that need a repair. */
@@ -27,13 +27,13 @@ export type GpuDecision = {
 interface Case {
   readonly record: MachineGpus;
   readonly now: number;
-  /** The levels that `gpuFaults` allows and the machine has the means for. */
+  /** The restart levels that `gpuFaults` allows and the machine supports. */
   readonly allowed: readonly RestartLevel[];
-  /** Absent if a person has ordered the repair. */
+  /** How many faults in which period take a GPU out of service. Absent if an operator has requested the repair. */
   readonly lemon: Rate | undefined;
-  /** The ids of faults that belonged to a storm. They say nothing about the card. */
+  /** The ids of faults that were part of a mass failure. They say nothing about the card. */
   readonly excused: ReadonlySet<string>;
-  /** Why the proof has just failed. */
+  /** Why the verification of the last restart has just failed. */
   readonly flaw: string | undefined;
 }
 
@@ -41,10 +41,10 @@ interface Case {
 export const faultsText = (faults: readonly GpuFault[]): string =>
   listed(faults.map((fault) => `${judgeFault(fault).cause}${fault.gpu === undefined ? "" : ` on GPU ${fault.gpu}`}`));
 
-/** The GPUs of a machine that are set aside. */
+/** The GPUs of a machine that are out of service. */
 export const setAside = (record: Pick<MachineGpus, "gpus"> | undefined) => record?.gpus.filter(({ lemon }) => lemon) ?? [];
 
-/** Whether no job on the machine can be relied on, or none has a healthy GPU. */
+/** Whether a fault makes all jobs on the machine unreliable, or no healthy GPU is left. */
 export function isFatalToAll(record: MachineGpus): boolean {
   const faults = seriousFaults(record);
   const isHit = ({ address, missing }: MachineGpus["gpus"][number]) => missing || faults.some(({ gpu }) => gpu === address);
@@ -89,17 +89,19 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   if (!card || !lemon) return undefined;
   const { count, windowMs } = parseRate(lemon);
   const recent = faultsOfGpu(record, card).filter((one) => one.openedAt > now - windowMs && isSerious(one) && !excused.has(one.id));
-  // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
+  // A failing GPU logs several codes in a row. So faults that are open together, or have ended together, count as one failure.
   const { size } = new Set(recent.map(({ ended }) => ended?.at));
   if (size < count || !recent.includes(fault)) return undefined;
   return `it had ${counted(size, "fault")} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
 }
 
-/** What was tried for any open fault of the same GPU: a fault that changes its code is not a reason to try again. */
+/** The levels that were tried for any open fault of the same GPU. A fault that changes its code is no reason to repeat a level. */
 const triedFor = (fault: GpuFault, open: readonly GpuFault[]): RestartLevel[] =>
   restartLevels.filter((level) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === level)));
 
-/** The weakest level that is stronger than all that were tried, and as strong as the verdict asks, if that is allowed. */
+/**
+ * The weakest allowed level that is stronger than all that were tried. Prefers a level that is at least as strong as the verdict's remedy.
+ */
 function levelFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly RestartLevel[]): RestartLevel | undefined {
   const { remedy } = judgeFault(fault);
   if (remedy === "replace") return undefined;

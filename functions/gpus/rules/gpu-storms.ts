@@ -3,7 +3,7 @@ import { type GpuFault, type MachineGpus, openFaults } from "#events";
 import { fleet, maxLost, type StormLimits } from "../../rules/storms.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
 
-/** A fault, or a request for a reboot, as the storm rule sees it. */
+/** A GPU fault or a reboot request, with the fields that the check for a mass failure needs. */
 export interface Trouble extends Pick<GpuFault, "id" | "openedAt" | "driver" | "workloads"> {
   readonly machine: string;
   readonly cause: string;
@@ -17,7 +17,7 @@ export interface GpuFleet {
 
 /** A bad driver reaches the machines one by one, so faults count together if they begin within this time. */
 const togetherMs = 6 * 3_600_000;
-/** Two machines with the same workload, or with the same fault one after the other, are a coincidence. */
+/** Up to this many machines that fail under the same workload, or with the same fault one after the other, count as a coincidence. */
 const maxByChance = 2;
 
 const troubleOf = (machine: string, fault: GpuFault): Trouble => ({ ...fault, machine, cause: judgeFault(fault).cause });
@@ -35,7 +35,9 @@ export const troublesNow = (records: readonly MachineGpus[]): Trouble[] =>
 export const troublesEver = (records: readonly MachineGpus[]): Trouble[] =>
   records.flatMap(({ faults, machine }) => faults.filter(isSerious).map((fault) => troubleOf(machine, fault)));
 
-/** The troubles that belong to a storm: too many at once in the fleet, in a failure domain, with one driver or under one workload. */
+/**
+ * The troubles that are part of a mass failure: too many at once in the fleet, in a failure domain, with one driver or under one workload.
+ */
 export function inGpuStorms(troubles: readonly Trouble[], { machines, records }: GpuFleet, limits: StormLimits): Trouble[] {
   if (troubles.length < 2) return [];
   const groupsOf = groupsIn(machines);
@@ -43,29 +45,29 @@ export function inGpuStorms(troubles: readonly Trouble[], { machines, records }:
   const members = machines.flatMap(({ name }) => groupsOf({ machine: name, driver: drivers.get(name) }));
   const sizes = Map.groupBy(members, (group) => group);
   const stormy = new Set<Trouble>();
-  for (const [group, its] of byTrait(troubles, groupsOf)) {
+  for (const [group, related] of byTrait(troubles, groupsOf)) {
     const size = sizes.get(group)?.length ?? machines.length;
-    for (const one of crowded(its, maxLost(group, size, limits), togetherMs)) stormy.add(one);
+    for (const one of crowded(related, maxLost(group, size, limits), togetherMs)) stormy.add(one);
   }
-  // A large job runs on most machines, so only faults that begin within the storm's window count against it.
-  for (const its of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
-    for (const one of crowded(its, maxByChance, limits.windowMs)) stormy.add(one);
+  // A large job runs on most machines, so a shared workload counts only for faults that begin within the shorter `limits.windowMs`.
+  for (const related of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
+    for (const one of crowded(related, maxByChance, limits.windowMs)) stormy.add(one);
   }
   return [...stormy];
 }
 
 /**
- * The faults, also ended ones, that too many machines with one driver have had within hours. A bad driver or workload may reach the
- * machines so slowly that each is repaired or set aside before the next one fails.
+ * The faults, including ended ones, that too many machines with the same driver have had within hours. A bad driver or workload may reach
+ * the machines so slowly that each GPU is repaired or taken out of service before the next one fails.
  *
  * @param since series that have ended before this time are left out
  */
 export function inGpuSeries({ machines, records }: GpuFleet, limits: StormLimits, since = 0): Trouble[] {
   const recent = troublesEver(records).filter(({ openedAt }) => openedAt >= since - togetherMs);
   const sizes = Map.groupBy(records, ({ driver }) => driver);
-  return [...Map.groupBy(recent, ({ cause, driver }) => `${driver} ${cause}`).values()].flatMap((its) => {
-    const size = sizes.get(its[0]?.driver)?.length ?? machines.length;
-    return crowded(its, Math.max(maxByChance, maxLost(fleet, size, limits)), togetherMs);
+  return [...Map.groupBy(recent, ({ cause, driver }) => `${driver} ${cause}`).values()].flatMap((related) => {
+    const size = sizes.get(related[0]?.driver)?.length ?? machines.length;
+    return crowded(related, Math.max(maxByChance, maxLost(fleet, size, limits)), togetherMs);
   });
 }
 
@@ -74,7 +76,7 @@ export function gpuStormText(stormy: readonly Trouble[], { machines }: GpuFleet)
   const groupsOf = groupsIn(machines);
   const count = (some: readonly Trouble[]) => new Set(some.map(({ machine }) => machine)).size;
   const shared = [...byTrait(stormy, (one) => [...groupsOf(one), ...(one.workloads ?? []), one.cause])]
-    .map(([trait, its]) => ({ trait, count: count(its) }))
+    .map(([trait, related]) => ({ trait, count: count(related) }))
     .filter((one) => one.trait !== fleet && one.count > 1)
     .toSorted((a, b) => b.count - a.count)
     .slice(0, 4)
@@ -93,7 +95,7 @@ function groupsIn(machines: readonly Machine[]) {
 
 function byTrait(troubles: readonly Trouble[], traitsOf: (trouble: Trouble) => readonly string[]): Map<string, Trouble[]> {
   const pairs = troubles.flatMap((trouble) => traitsOf(trouble).map((trait) => ({ trait, trouble })));
-  return new Map([...Map.groupBy(pairs, ({ trait }) => trait)].map(([trait, its]) => [trait, its.map(({ trouble }) => trouble)]));
+  return new Map([...Map.groupBy(pairs, ({ trait }) => trait)].map(([trait, related]) => [trait, related.map(({ trouble }) => trouble)]));
 }
 
 /** The troubles in any span of `withinMs` in which more than `most` machines have one. */

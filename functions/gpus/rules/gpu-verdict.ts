@@ -6,7 +6,7 @@ export interface GpuVerdict {
   readonly remedy: Remedy;
   /** Such as `Xid 79 (fallen off the bus)`. */
   readonly cause: string;
-  /** Who says so, such as `NVIDIA's table says RESTART_BM`. */
+  /** The basis of the verdict, such as `NVIDIA's table says RESTART_BM`. */
   readonly why: string;
   /** Jobs on the other GPUs of the machine cannot be relied on either. */
   readonly fatalToAll: boolean;
@@ -29,7 +29,7 @@ export function causeOf({ code, kind }: Sign): string {
   return kind === "missing" ? "too few GPUs" : "reported unhealthy";
 }
 
-/** The cause of a fault without its explanation, such as `Xid 48`. Labels of metrics and ids hold it, so it never changes. */
+/** The cause of a fault without its explanation, such as `Xid 48`. Metric labels and ids contain this text, so it must never change. */
 export function causeCodeOf(fault: GpuFault): string {
   const { cause } = judgeFault(fault);
   const sign = fault.signs.find((one) => causeOf(one) === cause);
@@ -40,7 +40,7 @@ export function causeCodeOf(fault: GpuFault): string {
   return sign.kind === "missing" ? "too few GPUs" : "reported unhealthy";
 }
 
-/** What one sign calls for if it is true. */
+/** The remedy that one sign calls for, assuming that the sign is true. */
 export function judgeSign(sign: Sign): SignVerdict {
   const { asks, kind, source } = sign;
   const code = kind === "fallen-off" ? 79 : sign.code;
@@ -74,7 +74,10 @@ const worst = <Found extends SignVerdict>(findings: readonly Found[]): Found | u
 /** How close in time an alert or an entry of the BMC must be to a lower count. */
 const togetherMs = 3_600_000;
 
-/** What a sign that proves nothing alone calls for, when GPUs are missing too. An alert must name its Xid: it may follow from the count. */
+/**
+ * The remedy for a sign that proves nothing alone, when GPUs are missing too. An alert counts only if it names an Xid, because the lower
+ * count itself may have raised the alert.
+ */
 function besideCount(sign: GpuSign, missing: GpuSign): SignVerdict[] {
   const { asks, kind, lastAt, source } = sign;
   const why = "the machine has too few GPUs, and other evidence confirms a fault";
@@ -91,7 +94,7 @@ function besideCount(sign: GpuSign, missing: GpuSign): SignVerdict[] {
 export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   const others = signs.filter((sign) => !isRecoveryAction(sign));
   const last = signs.filter(isRecoveryAction).at(-1);
-  // The driver cannot have withdrawn its demand for an Xid that came later.
+  // If the driver withdrew its recovery action, that does not cover an Xid that came later.
   const isOvertaken = (action: GpuSign) =>
     others.some((sign) => sign.source === "kernel" && sign.lastAt > action.lastAt && needsRepair(judgeSign(sign)));
   const action = last && (needsRepair(judgeSign(last)) || !isOvertaken(last)) ? last : undefined;

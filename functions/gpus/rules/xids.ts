@@ -1,11 +1,11 @@
 /**
- * What a fault needs, from least to most. `none`: the application's own error. `report`: people are told, and nothing is done. `reboot`: a
- * reboot through the firmware, which stands in for a reset of the GPU because Talos has none. `replace`: no restart helps.
+ * What a fault needs, from least to most. `none`: nothing, because it is the application's own error. `report`: operators are notified, and
+ * nothing else is done. `reboot`: a reboot through the firmware, used because Talos cannot reset a GPU. `replace`: no restart helps.
  */
 export const remedies = ["none", "report", "reboot", "cold-cycle", "replace"] as const;
 export type Remedy = (typeof remedies)[number];
 
-/** Where the table is from, and when it was compared with that. */
+/** The source of the table, and when the table was last compared with it. */
 export const xidSource = { url: "https://docs.nvidia.com/deploy/xid-errors/analyzing-xid-catalog.html", read: "2026-12" } as const;
 
 const from = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, index) => first + index);
@@ -29,7 +29,7 @@ const table: readonly { readonly action: string; readonly remedy: Remedy; readon
   { action: "WORKFLOW_NVLINK5_ERR", remedy: "report", xids: from(144, 150) },
   { action: "RESTART_VM", remedy: "reboot", xids: [151] },
   { action: "RESTART_BM", remedy: "cold-cycle", xids: [79] },
-  // The text of 110 asks for a cold reset.
+  // NVIDIA's description of Xid 110 asks for a cold reset.
   { action: "RESET_GPU", remedy: "cold-cycle", xids: [110] },
   { action: "CHECK_MECHANICALS", remedy: "replace", xids: [54] },
   // Errors of the video encoders. The rest of the card goes on working.

@@ -3,14 +3,17 @@ import type { Diagnosis } from "#adapters/operator/port.ts";
 import { type Entry, isObject, type RepairLevel, repairLevels } from "#events";
 import { allowedLevels, nextLevel, type RestartLevel } from "../../rules/ladder.ts";
 
-/** One level that was tried. It is noted before its request is sent. */
+/** One repair level that was tried. It is recorded before its request is sent. */
 export type Attempt = {
   readonly level: RepairLevel;
   readonly run: string;
   readonly at: number;
   /** What a `restart` has restarted. */
   readonly service?: string;
-  /** It is the power cycle of another function, such as a recovery. That uses up the cut, and leaves the gentler levels. */
+  /**
+   * The attempt was a power cycle by another function, such as a recovery. It counts as the repair's power cycle, but the gentler levels
+   * can still be tried.
+   */
   readonly byOther?: true;
 };
 
@@ -27,10 +30,10 @@ export const attemptsFor = (record: RepairRecord | undefined, cause: string): re
 export const allowsRepair = ({ repair }: Pick<Machine, "repair">, level: RepairLevel): boolean =>
   repair !== undefined && repairLevels.indexOf(repair) >= repairLevels.indexOf(level);
 
-/** Whether the site lets Lightsout repair any sick machine by itself. */
+/** Whether the site lets Lightsout repair any unhealthy machine automatically. */
 export const repairsSick = ({ inventory }: { readonly inventory: Inventory }): boolean => inventory.machines().some(({ repair }) => repair);
 
-/** How the power of a machine is cycled: by its BMC, or else by its outlets. `undefined` if only a person can. */
+/** How a machine is power-cycled: by its BMC, or else by its outlets. `undefined` if that needs manual work. */
 export const cycleOf = (machine: Machine): RestartLevel | undefined => allowedLevels(machine, "mains", false)[0];
 
 /** The facts on which a repair decides. */
@@ -39,45 +42,46 @@ export interface RepairFacts {
   readonly hasTalos: boolean;
   readonly diagnosis: Pick<Diagnosis, "code" | "remedy" | "podsCanEnd" | "failedLastAt">;
   readonly attempts: readonly Attempt[];
-  /** Set if a person has ordered the repair. */
+  /** Set if an operator has requested the repair. */
   readonly order?: { readonly level?: RepairLevel | undefined } | undefined;
 }
 
-/** Why a person must agree to a level first. */
+/** Why a repair level needs approval first. */
 export type ApprovalReason = "mends-nothing" | "cut-before" | "cut-not-allowed" | "undrained";
 
 /** A level to try. */
 export type Try = { readonly is: "try"; readonly level: RepairLevel; readonly service?: string; readonly doubt?: ApprovalReason };
 
 /**
- * What comes next. `holds`: it has not failed since the last attempt. `not-sick`: it is silent or off. `hands`: no restart mends the cause.
- * `not-allowed`: a level is left that `repair` does not allow. `used-up`: none is left.
+ * The next step. `holds`: the machine has not failed since the last attempt. `not-sick`: it is unresponsive or off. `hands`: no restart
+ * fixes the cause. `not-allowed`: a level is left, but `repair` does not allow it. `used-up`: no level is left.
  */
 export type RepairDecision = Try | { readonly is: "holds" | "not-sick" | "hands" | "not-allowed" | "used-up" };
 
-/** Whether a machine that flapped has served without an outage since it was last repaired. Its diagnosis takes longer to end. */
+/** Whether a machine that flapped has had no outage since it was last repaired. The diagnosis alone cannot tell, because it ends later. */
 export const holds = ({ failedLastAt }: RepairFacts["diagnosis"], attempts: readonly Attempt[]): boolean =>
   failedLastAt !== undefined && attempts.some(({ at, byOther }) => !byOther && at > Date.parse(failedLastAt));
 
-/** Decides the next step of the repair of a sick machine. */
+/** Decides the next step in the repair of an unhealthy machine. */
 export function decideRepair(given: RepairFacts): RepairDecision {
   const { attempts, diagnosis, machine, order } = given;
   const { podsCanEnd, remedy } = diagnosis;
   if (!remedy) return { is: "not-sick" };
   if (remedy.level === "hands" && !order) return { is: "hands" };
-  // A correction may need a reboot, so a person can still ask for that level by name.
+  // A corrected configuration may need a reboot, so an operator can still request that level by name.
   if (diagnosis.code === "configuration-failed" && (order?.level ?? "power-cycle") === "power-cycle") return { is: "hands" };
   if (!order?.level && holds(diagnosis, attempts)) return { is: "holds" };
   const level = order?.level ? meansOf(given).find((one) => one === order.level) : gentlestLeft(given);
   if (level === undefined) return { is: remedy.level === "hands" ? "hands" : "used-up" };
-  // A reboot cannot drain a machine whose pods cannot end. So whoever allows reboots is asked about the cut that takes its place.
+  // A machine whose pods cannot terminate cannot be drained for a reboot, so it is power-cycled instead. If `repair` allows only reboots,
+  // that power cycle is not refused, but needs approval.
   if (!order && !allowsRepair(machine, level === "power-cycle" && !podsCanEnd ? "reboot" : level)) return { is: "not-allowed" };
   const doubt = doubtAbout(level, given);
   const service = remedy.level === "restart" ? remedy.service : "kubelet";
   return { is: "try", level, ...(level === "restart" && { service }), ...(doubt && { doubt }) };
 }
 
-/** The levels that the machine has the means for. */
+/** The repair levels that the machine supports. */
 export const meansOf = ({ hasTalos, machine }: Pick<RepairFacts, "hasTalos" | "machine">): RepairLevel[] =>
   repairLevels.filter((level) => (level === "power-cycle" ? cycleOf(machine) !== undefined : hasTalos));
 
@@ -100,7 +104,7 @@ function doubtAbout(level: RepairLevel, given: RepairFacts): ApprovalReason | un
   return order?.level || allowsRepair(machine, level) ? undefined : "cut-not-allowed";
 }
 
-/** What a repair has last decided to try, and whether pods could end then. */
+/** The last decision in a repair's journal, and whether the machine's pods could terminate at that time. */
 export function decidedIn(journal: readonly Entry[]): { readonly course?: RepairDecision; readonly podsCanEnd?: boolean } {
   const results = journal.map((entry) => entry.is === "done" && entry.result);
   return (results.findLast((result) => isObject(result) && "course" in result) ?? {}) as ReturnType<typeof decidedIn>;

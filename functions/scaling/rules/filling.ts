@@ -8,7 +8,7 @@ export type Candidate = { readonly machine: string; readonly template: Template;
 /** A machine with the pods that it takes. */
 export type Offer<One> = { readonly one: One; readonly packed: Packed };
 
-/** The pods that have no machine yet, and the machines that are in use. Filling only appends to those, and to what they take. */
+/** The pods that have no machine yet, and the machines that are in use. `fill` only adds machines, and adds pods to machines. */
 export interface Filled {
   readonly left: Readonly<Counts>;
   readonly open: readonly Offer<Candidate>[];
@@ -23,12 +23,13 @@ interface Filling<One> {
   readonly accepts?: ((one: One) => boolean) | undefined;
 }
 
-/** The unused machines of one kind, the next one last, and what it would take. */
+/** The unused machines of one kind, with the next machine at the end, and the pods that this machine would take. */
 type Queue<One> = { readonly same: One[]; offer?: Offer<One> | undefined };
 
 /**
- * Fills the best machine for the first pod that is left, again and again. Machines of one kind are taken in their order. A pod that is
- * tied to others may get a place through them, so it tries the machines in use before it takes another. `chosen` are the new ones.
+ * Repeatedly fills the best machine for the first pod that is left. Machines of one kind are used in their given order. A pod with ties may
+ * become placeable once other pods are placed, so the machines in use are tried for it before another machine is added. `chosen` has the
+ * added machines.
  */
 export function fill<One extends Candidate>(filling: Filling<One>, before: Filled): Filled & { chosen: Offer<One>[] } {
   const { accepts = () => true, best, machines, neighbours, order } = filling;
@@ -43,7 +44,7 @@ export function fill<One extends Candidate>(filling: Filling<One>, before: Fille
   const stillLeft = ({ group, count }: Packed["takes"][number]) => count <= (left[group.at] ?? 0);
 
   const offerOf = (queue: Queue<One>, one: One, { ties }: Group): Offer<One> => {
-    // For pods with ties an older offer is only an estimate, which is good enough to choose by.
+    // For pods with ties, an earlier offer is only an estimate, but it is good enough for choosing a machine.
     const { offer } = queue;
     const serves = !ties || offer?.packed.takes.some(({ group }) => group.ties === ties);
     if (offer && serves && offer.packed.takes.every(stillLeft)) return offer.one === one ? offer : { one, packed: offer.packed };
@@ -86,7 +87,10 @@ export function fill<One extends Candidate>(filling: Filling<One>, before: Fille
   return { left, open, chosen: open.slice(before.open.length) as Offer<One>[] };
 }
 
-/** Returns a function that finds the next unused machine of a queue that the ties allow. It asks again only after an opening. */
+/**
+ * Returns a function that finds the next unused machine of a queue that the ties allow. A rejected machine is checked again only after
+ * `openings` has changed.
+ */
 function createFinder<One extends Candidate>(ties: Ties | undefined, used: ReadonlySet<Candidate>, neighbours: Neighbours) {
   const positions = new Map<Queue<One>, number>();
   let openings: number | undefined;
@@ -104,7 +108,7 @@ function createFinder<One extends Candidate>(ties: Ties | undefined, used: Reado
   };
 }
 
-/** Returns a function that puts as many pods of a group as it can on the machines in use. It forgets those that will take no more. */
+/** Returns a function that puts as many pods of a group as it can on the machines in use. It skips machines that can take no more. */
 function createTopUp(group: Group, ties: Ties, open: Offer<Candidate>[], left: Counts, neighbours: Neighbours): () => void {
   const narrowed = new Map<Kind, Kind>();
   const hopeful = new Set<number>();
@@ -131,7 +135,10 @@ function createTopUp(group: Group, ties: Ties, open: Offer<Candidate>[], left: C
   };
 }
 
-/** Pods that must run together follow the first of them. So that one goes to a domain with room for all, or else for the most. */
+/**
+ * Pods that must run together follow the first of them that is placed. So steer that pod to a domain with room for all of them, or else to
+ * the domain with room for the most.
+ */
 export function steerFounders(groups: readonly Group[], machines: readonly Candidate[], neighbours: Neighbours): void {
   const founding = groups.flatMap((group) => {
     const { ties } = group;

@@ -61,7 +61,7 @@ export function choicesOn(template: Template, room: Room, selects: Scheduling["s
   return (shape) => shape.devices.map((list) => list.map(choice));
 }
 
-/** Anybody who can create a pod writes its alternatives, and their combinations grow exponentially. */
+/** Limits the search. Anybody who can create a pod can list alternative device requests, and their combinations grow exponentially. */
 const maxAttempts = 1000;
 
 /** Finds devices that are not `taken` for one choice of each list, and prefers earlier choices. `undefined` if there are too few. */
@@ -108,7 +108,7 @@ export const labelOf = ({ node, labels }: Template, key: string): string | undef
 
 const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 
-/** A list may name thousands of Nodes, and each Node is looked up in it. */
+/** Long lists are cached as sets, because a list may name thousands of Nodes, and each Node is looked up in it. */
 function isAmong(value: string, values: readonly string[]): boolean {
   if (values.length < 16) return values.includes(value);
   if (!sets.has(values)) sets.set(values, new Set(values));

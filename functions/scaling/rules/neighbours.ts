@@ -17,18 +17,18 @@ export interface Surroundings {
 /** Where pods run, and where a plan has put them so far. */
 export interface Neighbours {
   tiesOf(pod: Pod): Ties | undefined;
-  /** Why the pods around a Node keep a pod from it. */
+  /** Why the pods on or near a Node keep a pod with these ties off that Node. */
   whyNot(ties: Ties, node: Template): string | undefined;
-  /** Whether more pods in other places cannot change that answer. */
+  /** Whether the pod is kept off the Node for a reason that placing more pods elsewhere cannot remove. */
   isBarred(ties: Ties, node: Template): boolean;
   seatOn(node: Template): Seat;
-  /** Counts a machine that does not serve yet as a Node, with the pods of its DaemonSets. */
+  /** Counts a machine that is not in service yet as a Node, with the pods of its DaemonSets. */
   join(node: Template): void;
   /** Lets the first of the pods that must run together go only to these domains. */
   steer(tally: Tally, domains: ReadonlySet<string>): void;
-  /** A number that changes when a pod with these ties may have got a place that it did not have. */
+  /** A number that changes whenever a Node may have become available to a pod with these ties. */
   openings(ties: Ties): number;
-  /** Returns a mark for `undo`, which takes back all that was added or has joined after it. */
+  /** Returns a mark for `undo`, which removes all pods and machines that were added after the mark. */
   mark(): number;
   undo(mark: number): void;
 }
@@ -56,7 +56,7 @@ function fewest({ spread }: Tally): number {
   return least;
 }
 
-/** Counts the pods that run, once and only as far as the waiting pods depend on them. */
+/** Counts the running pods once, and only those that affect where the pending pods can go. */
 export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Surroundings): Neighbours {
   const present: readonly (Machine & { ready?: boolean; cordoned?: boolean })[] = nodes ? [...nodes.values()] : [...serving, ...coming];
   const avoided = new Set<PodTerm>();
@@ -95,17 +95,17 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
     const later = new Set([...coming, ...sleepers].map(({ template }) => template.node));
     for (const { cordoned = false, pods: there = [], ready = true, template } of present) {
       const isUp = ready && !cordoned;
-      // The Node of a sleeper is a domain already, but only its remembered template knows its DaemonSets.
+      // The Node of a sleeping machine already counts as a domain, but only the machine's saved template lists its DaemonSets.
       if (later.has(template.node)) for (const tally of spreads) count(tally, template, 0, isUp);
       else join(template, isUp);
       for (const pod of there) if (!moving.has(pod.name)) for (const tally of fedBy(neighbourOf(pod))) count(tally, template, 1, isUp);
     }
     log.length = 0;
   }
-  /** A Node whose DaemonSets are unknown may bring what others have. */
+  /** A Node whose DaemonSets are unknown is assumed to run any DaemonSet that other Nodes run. */
   const ofAnyDaemon = new Set([...ofDaemons.values()].flat());
 
-  /** How many pods the Node's domain has once the Node is there. */
+  /** How many of the tally's pods the Node's domain has, including the DaemonSet pods that start when the Node joins. */
   const around = (tally: Tally, node: Template): number => {
     const domain = domainOf(tally, node);
     if (domain === undefined) return 0;
@@ -153,9 +153,9 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
     }),
     join: (node) => join(node),
     steer: (tally, domains) => void steered.set(tally, domains),
-    openings: ({ joins, spreads: its }) =>
+    openings: ({ joins, spreads: ownSpreads }) =>
       joins.reduce((sum, { tally }) => sum + tally.counts.size, 0) +
-      its.reduce((sum, { spread, tally }) => sum + (tally.counts.size < spread.minDomains ? 0 : fewest(tally)), 0),
+      ownSpreads.reduce((sum, { spread, tally }) => sum + (tally.counts.size < spread.minDomains ? 0 : fewest(tally)), 0),
     mark: () => log.length,
     undo(mark) {
       while (log.length > mark) log.pop()?.();
@@ -163,7 +163,7 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
   };
 }
 
-/** Returns a function that says why the pods that run keep one of these waiting pods from a Node. */
+/** Returns a function that says why the running pods keep one of these pending pods off a Node. */
 export function whyNotBeside(pods: readonly Pod[], { nodes }: Load): (pod: Pod, node: Template) => string | undefined {
   const { tiesOf, whyNot } = createNeighbours({ pods, nodes, serving: [], coming: [], sleepers: [] });
   return (pod, node) => {

@@ -10,7 +10,7 @@ export interface Group {
   readonly pods: readonly Pod[];
   /** Its requests, in the order of `Kind.amounts`. */
   readonly needs: readonly number[];
-  /** Absent if it does not matter to any pod where the others run. */
+  /** Absent if the group's placement neither depends on other pods nor affects them. */
   readonly ties: Ties | undefined;
 }
 
@@ -49,7 +49,7 @@ export const byText = (a: string, b: string): number => (a < b ? -1 : Number(a >
 
 const divisor = (a: number, b: number): number => (b > 0 ? divisor(b, a % b) : a);
 
-/** Plugins offer shared files such as /dev/kvm by the hundred. Those are not hardware that stands idle. */
+/** Whether a resource is a real device. Plugins offer shared files such as /dev/kvm by the hundred, and those are not idle hardware. */
 const isHardware = (name: string, { allocatable }: Template) =>
   name.includes("/") && (name.endsWith("gpu") || (allocatable[name] ?? 0) < 100);
 
@@ -67,7 +67,7 @@ export function classify(pods: readonly Pod[], selects: Scheduling["selects"], t
   const names = [...new Set(["cpu", "memory", ...shapes.flatMap(({ shape }) => Object.keys(shape.requests)).sort()])];
   const listed = (amounts: Room["amounts"]) => names.map((name) => whole(name, amounts[name] ?? 0));
   const groups = shapes.map(({ shape, pods, ties }, at): Group => ({ at, shape, pods, ties, needs: listed(shape.requests) }));
-  // Every sum of requests is a multiple of this step, so what a machine has beyond a multiple changes nothing.
+  // Every sum of requests is a multiple of this step, so a machine's capacity can be rounded down to a multiple without changing what fits.
   const steps = names.map((_, at) => groups.reduce((step, { needs }) => divisor(step, needs[at] ?? 0), 0));
   const kinds = new Map<string, Kind>();
 
@@ -107,7 +107,7 @@ export function howMany(needs: readonly number[], free: readonly number[], most:
   return count;
 }
 
-/** Puts pods on one machine as far as the pods around it allow. */
+/** Checks and records the ties of the pods that are put on one machine. */
 export interface Seat {
   allows(ties: Ties): boolean;
   add(ties: Ties): void;
@@ -146,7 +146,7 @@ export function pack(kind: Kind, left: Readonly<Counts>, before?: Packed, seat?:
     pods += count;
   }
   const spent = (at: number) => (kind.amounts[at] ?? 0) - (free[at] ?? 0);
-  const idleDevices = kind.isDevice.reduce((idle, is, at) => (is ? idle - spent(at) : idle), kind.devices - taken.length);
+  const idleDevices = kind.isDevice.reduce((idle, isDevice, at) => (isDevice ? idle - spent(at) : idle), kind.devices - taken.length);
   const used = kind.size.reduce((share, size, at) => share + spent(at) / (size || 1) / 2, 0);
   return { takes, pods, free, taken, claims, idleDevices, used };
 }

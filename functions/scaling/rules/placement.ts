@@ -20,9 +20,9 @@ export interface Sleeper {
   template: Template;
   watts?: number | undefined;
   bootMs: number;
-  /** How often it was woken: its wear. */
+  /** How often the machine was woken, as a measure of its wear. */
   wakes: number;
-  /** It has had repeated unplanned outages, so it is woken only if no other sleeper fits. */
+  /** The machine has had repeated unplanned outages, so it is woken only if no other sleeping machine fits. */
   isOffender?: boolean | undefined;
 }
 
@@ -30,13 +30,16 @@ export interface Sleeper {
 export interface Placing {
   pods: readonly Pod[];
   serving: readonly Host[];
-  /** Machines that wake or return. Their order decides only between machines that are alike. */
+  /** Machines that are waking or returning to service. Their order only breaks ties between machines that are alike. */
   coming: readonly Host[];
   sleepers: readonly Sleeper[];
   selects: Scheduling["selects"];
   /** All Nodes, for the pods that depend on where other pods run. By default, those of `serving` and `coming`. */
   nodes?: Load["nodes"] | undefined;
-  /** Asked once for a sleeper when it would be chosen. A string vetoes it. `undefined` means that it now counts as woken. */
+  /**
+   * Called once for a sleeping machine when it would be chosen. A string vetoes the wake. `undefined` means that the machine now counts as
+   * woken.
+   */
   admit?: (machine: string) => string | undefined;
 }
 
@@ -44,13 +47,13 @@ export interface Placing {
 export interface Placement {
   /** The machine of each pod that has one. */
   on: ReadonlyMap<string, string>;
-  /** The pods that a serving machine takes at once. Others may follow there when pods run on the machines that come. */
+  /** The pods that a machine in service takes at once. More may follow there after pods run on the machines that are starting. */
   atOnce: ReadonlySet<string>;
   wakes: readonly { machine: string; workloads: readonly string[]; pods: number; why: string }[];
   vetoed: ReadonlyMap<string, string>;
 }
 
-/** Sorts sleepers by watts (unknown last), boot time, wear and name. Repeat offenders come last. */
+/** Sorts sleeping machines by watts (unknown last), boot time, wear and name. Machines with repeated outages come last. */
 export const byCost = (a: Sleeper, b: Sleeper): number =>
   Number(a.isOffender ?? false) - Number(b.isOffender ?? false) ||
   (a.watts ?? Number.MAX_VALUE) - (b.watts ?? Number.MAX_VALUE) ||
@@ -60,16 +63,16 @@ export const byCost = (a: Sleeper, b: Sleeper): number =>
 
 type Asleep = Candidate & { readonly sleeper: Sleeper };
 
-/** Machines whose used shares differ by less than this factor waste the same. */
+/** Two machines count as equally wasteful if their used shares differ by less than this factor. */
 const alike = 0.98;
-/** Each attempt to do without a machine packs all machines again. This limits how many are packed for that in one plan. */
+/** Each attempt to drop a machine from the plan packs all machines again. This limits how many machines are repacked in one plan. */
 const maxRepacked = 1000;
 
 const byWaste = (a: Packed, b: Packed) => a.idleDevices - b.idleDevices || b.used - a.used || b.pods - a.pods;
 const wastesMore = (a: Packed, b: Packed) => (a.idleDevices - b.idleDevices || b.used * alike - a.used) > 0;
 const least = <One>(all: readonly One[], by: (a: One, b: One) => number) => all.reduce((best, one) => (by(one, best) < 0 ? one : best));
 
-/** A total order, so neither the order of the machines nor one that stays empty changes the result. */
+/** Uses a total order, so that the result depends neither on the order of the machines nor on a machine that stays empty. */
 const bestComing = (offers: readonly Offer<Candidate>[]) =>
   least(offers, (a, b) => byWaste(a.packed, b.packed) || byText(a.one.kind.key, b.one.kind.key));
 
@@ -82,8 +85,8 @@ function bestSleeper(all: readonly Offer<Asleep>[]): Offer<Asleep> {
 }
 
 /**
- * Places pods on serving machines, then on coming ones, then on the sleepers that waste least and cost least. If the chosen sleepers are
- * passed as `coming` to the next plan, that plan wakes nothing more.
+ * Places pods on the machines in service, then on those in `coming`, then on the sleeping machines that waste least and cost least. If the
+ * chosen machines are passed as `coming` to the next plan, that plan wakes nothing more.
  */
 export function place(placing: Placing): Placement {
   const on = new Map<string, string>();
@@ -92,12 +95,12 @@ export function place(placing: Placing): Placement {
   const { groups, neighbours, order, serving, coming, sleepers } = prepare(placing);
   steerFounders(groups, [...serving, ...coming, ...sleepers], neighbours);
   const left = groups.map(({ pods }) => pods.length);
-  const first = serving.map((one) => {
+  const onServing = serving.map((one) => {
     const packed = pack(one.kind, left, undefined, neighbours.seatOn(one.template));
     subtract(left, packed);
     return { one, packed };
   });
-  const served = fill({ order, neighbours, machines: [], best: bestComing }, { left, open: first });
+  const served = fill({ order, neighbours, machines: [], best: bestComing }, { left, open: onServing });
   const afterServing = neighbours.mark();
 
   const asked = new Set<string>();
@@ -113,7 +116,7 @@ export function place(placing: Placing): Placement {
     for (const { template } of machines) neighbours.join(template);
     return { woken, ...fill({ order, neighbours, machines, best: bestComing }, served) };
   };
-  /** Adds sleepers until the next plan, which sees them as coming, would add none. Then removes those that are needless. */
+  /** Adds sleeping machines until the next plan, which sees them as `coming`, would add none. Then removes those that are not needed. */
   const complete = (begun: readonly Asleep[], accepts?: typeof admits) => {
     let plan = asComing(begun);
     for (;;) {
@@ -133,7 +136,7 @@ export function place(placing: Placing): Placement {
     const busy = new Set(plan.chosen.map(({ one }) => one));
     return { open: plan.open, woken: plan.woken.filter((one) => busy.has(one)) };
   };
-  // The first plan ignores the limits, so that a machine which turns out to be needless does not count against them.
+  // The first plan ignores the power caps, so that a machine which turns out not to be needed does not count against them.
   const wished = complete([]);
   const refused = wished.woken.findIndex((one) => !admits(one));
   const { open, woken } = refused < 0 ? wished : complete(wished.woken.slice(0, refused), admits);
@@ -182,7 +185,10 @@ function prepare(placing: Placing) {
 
 const fitsOn = (kind: Kind, at: number) => kind.fits.some(({ group }) => group.at === at);
 
-/** Earlier machines were filled while its pods still waited, and the last ones have the most room. So only those are tried. */
+/**
+ * Whether other chosen machines have room for this machine's pods. Only the last ones are tried: they have the most room, and earlier
+ * machines were filled while these pods were still unplaced.
+ */
 function othersHaveRoom(machine: Candidate, chosen: readonly Offer<Candidate>[], groups: readonly Group[]): boolean {
   const at = chosen.findIndex(({ one }) => one === machine);
   if (at < 0) return false;
@@ -201,7 +207,7 @@ function whyThis(sleeper: Sleeper, { devices }: Kind, packed: Packed): string {
   return `the pods use ${busy}${percent(packed)} of its cores and memory; it ${draws}boots in ${humanDuration(sleeper.bootMs)}`;
 }
 
-/** Says for every sleeper but the pod's own why the pod does not go there. */
+/** For each sleeping machine, except the one that was chosen for the pod, says why the pod is not placed there. */
 export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): ({ readonly machine: string } & Reason)[] {
   const target = placement.on.get(pod.name);
   const pods = target === undefined ? [] : placing.pods.filter(({ name }) => placement.on.get(name) === target);
@@ -234,22 +240,22 @@ export interface Reason {
 }
 
 function whyWorse(
-  { one: { sleeper: it }, packed }: Offer<Asleep>,
+  { one: { sleeper: other }, packed }: Offer<Asleep>,
   { one: { sleeper: chosen }, packed: best }: Offer<Asleep>,
 ): string | Reason {
-  const than = (what: string, its: string | number, theirs: string | number) => ({
+  const than = (what: string, ours: string | number, theirs: string | number) => ({
     why: `it ${what} than ${chosen.machine}`,
-    figures: `${its} vs. ${theirs}`,
+    figures: `${ours} vs. ${theirs}`,
   });
-  if (it.isOffender && !chosen.isOffender) return "it has had repeated unplanned outages";
+  if (other.isOffender && !chosen.isOffender) return "it has had repeated unplanned outages";
   if (packed.pods < best.pods) return than("takes fewer of the pods", packed.pods, best.pods);
   if (packed.idleDevices > best.idleDevices) return than("leaves more devices idle", packed.idleDevices, best.idleDevices);
   if (wastesMore(packed, best)) return than("wastes more cores and memory", `${percent(packed)} used`, percent(best));
-  if (wastesMore(best, packed) || byCost(it, chosen) < 0) return `${chosen.machine} is a better fit for all pending pods together`;
-  if (it.watts !== chosen.watts)
-    return it.watts === undefined ? "its power draw is unknown" : than("draws more power", `${it.watts} W`, `${chosen.watts} W`);
-  if (it.bootMs !== chosen.bootMs) return than("boots slower", humanDuration(it.bootMs), humanDuration(chosen.bootMs));
-  if (it.wakes !== chosen.wakes) return than("was woken more often", it.wakes, chosen.wakes);
+  if (wastesMore(best, packed) || byCost(other, chosen) < 0) return `${chosen.machine} is a better fit for all pending pods together`;
+  if (other.watts !== chosen.watts)
+    return other.watts === undefined ? "its power draw is unknown" : than("draws more power", `${other.watts} W`, `${chosen.watts} W`);
+  if (other.bootMs !== chosen.bootMs) return than("boots slower", humanDuration(other.bootMs), humanDuration(chosen.bootMs));
+  if (other.wakes !== chosen.wakes) return than("was woken more often", other.wakes, chosen.wakes);
   return `${chosen.machine} is an equally good fit and comes first by name`;
 }
 
@@ -259,8 +265,8 @@ const maxMoving = 1000;
 const longestShape = 10_000;
 
 /**
- * Whether the pods of the Node `own` fit on the other Nodes that take pods. A yes can be wrong, because `Cluster.load` leaves out volumes
- * and DRA devices. A no can be wrong, because a better packing might fit.
+ * Whether the pods of the Node `own` fit on the other Nodes that accept pods. `fits: true` can be wrong, because `Cluster.load` leaves out
+ * volumes and DRA devices. `fits: false` can be wrong, because a better packing might exist.
  */
 export function spareCapacity({ nodes }: Load, own: string): { fits: boolean; why: string } {
   const moving = nodes.get(own)?.pods ?? [];

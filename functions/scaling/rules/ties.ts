@@ -10,19 +10,19 @@ export interface Tally {
   readonly spread?: { readonly includes: (node: Template, isUp: boolean) => boolean; readonly levels: Map<number, number> };
 }
 
-/** What a pod's place has to do with other pods, as in the scheduler's filters NodePorts, InterPodAffinity and PodTopologySpread. */
+/** How a pod's placement depends on other pods, as in the scheduler's filters NodePorts, InterPodAffinity and PodTopologySpread. */
 export interface Ties {
-  /** The same for pods of one shape that are tied alike. */
+  /** Equal for pods that have the same shape and the same ties. */
   readonly key: string;
-  /** The tallies that count this pod; as often as it counts there. */
+  /** The tallies that count this pod. A tally is listed once for each time that it counts the pod. */
   readonly feeds: readonly Tally[];
-  /** Its domain must have none of these pods. */
+  /** The pod's domain must have none of these pods. */
   readonly shuns: readonly { readonly tally: Tally; readonly why: string }[];
-  /** Its domain must have one of these pods. If there is none anywhere, a pod that counts itself may go first. */
+  /** The pod's domain must have one of these pods. If there is none anywhere, a pod that matches its own term may go first. */
   readonly joins: readonly { readonly tally: Tally; readonly why: string }[];
   readonly spreads: readonly { readonly tally: Tally; readonly spread: Spread }[];
   readonly stocks: readonly { readonly tally: Tally; readonly stock: Stock }[];
-  /** It needs a pod that is unlike itself. */
+  /** The pod has affinity to pods that are unlike itself, so they must be placed first. */
   readonly follows: boolean;
 }
 
@@ -42,12 +42,12 @@ const matches = ({ labels, namespaces }: PodTerm, pod: Neighbour): boolean =>
 /** Finds the terms that a pod matches by its labels, without trying each. */
 function createTermIndex<Value>() {
   type Entry = { readonly terms: readonly PodTerm[]; readonly value: Value };
-  /** By the label and its value; under `undefined` those that take any value. */
+  /** The entries by label key and value. Terms that accept any value are under `undefined`. */
   const byLabel = new Map<string, Map<string | undefined, Entry[]>>();
   const others: Entry[] = [];
   return {
     add(terms: readonly PodTerm[], value: Value): void {
-      // Of several labels, the one that the fewest terms name so far tells most.
+      // Index the terms by the label with the fewest entries so far, because that label is the most selective.
       const load = ({ key, values }: PodTerm["labels"][number]) => byLabel.get(key)?.get(values[0] ?? "")?.length ?? 0;
       const all = terms.flatMap(({ labels }) => labels);
       const [listing] = all.filter(({ operator }) => operator === "In").sort((a, b) => load(a) - load(b));
@@ -75,7 +75,7 @@ function createTermIndex<Value>() {
   };
 }
 
-/** What other pods notice of a pod. */
+/** The properties of a pod that affect where other pods can go. */
 export const neighbourOf = (pod: Pod): Neighbour => ({
   namespace: namespaceOf(pod),
   labels: pod.labels ?? noLabels,
@@ -94,15 +94,15 @@ const described = ({ labels }: PodTerm): string =>
 const portMarks = ({ ip, port }: HostPort): string[] => [`port ${port}`, `port ${port} ${ip}`];
 
 /**
- * Finds out what must be counted for the waiting pods.
+ * Finds out which pods must be counted to place the pending pods.
  *
- * @param avoided the anti-affinities of the pods that run. They keep the waiting pods away too
+ * @param avoided the anti-affinities of the running pods, which also keep pending pods away
  */
 export function tie(pods: readonly Pod[], avoided: Iterable<PodTerm>) {
   const tallies = new Map<string, Tally>();
   const selected = createTermIndex<Tally>();
   const avoiding = createTermIndex<PodTerm>();
-  /** The tally of the pods that have a mark, or else of those that match `terms`. */
+  /** Finds or creates the tally with the key `mark`. It counts the pods that match `terms`, or without `terms` those that have the mark. */
   const tallyOf = (mark: string, topologyKey: string, terms?: readonly PodTerm[], spread?: Tally["spread"]): Tally => {
     const known = tallies.get(mark);
     if (known) return known;
@@ -167,19 +167,20 @@ export function tie(pods: readonly Pod[], avoided: Iterable<PodTerm>) {
   };
   const known = new Map<string, Ties>();
   const tiesOf = (pod: Pod): Ties | undefined => {
-    const its = own.get(pod.shape.id);
-    if (tallies.size === 0 || !its) return undefined;
+    const ofShape = own.get(pod.shape.id);
+    if (tallies.size === 0 || !ofShape) return undefined;
     const [fed, byOthers] = [fedBy(neighbourOf(pod)), shunned.get(pod) ?? []];
-    if (fed.length + byOthers.length + its.shuns.length + its.joins.length + its.spreads.length + its.stocks.length === 0) return undefined;
+    if (fed.length + byOthers.length + ofShape.shuns.length + ofShape.joins.length + ofShape.spreads.length + ofShape.stocks.length === 0)
+      return undefined;
     const key = `${pod.shape.id} ${fed.map(({ id }) => id)} ${byOthers.map(({ tally }) => tally.id)}`;
     if (!known.has(key)) {
       const feeds = [
         ...fed,
         ...(pod.shape.together ?? []).map((claim) => tallyOf(`claim ${claim}`, nodeName)),
-        ...its.stocks.flatMap(({ stock, tally }) => Array.from({ length: stock.needs }, () => tally)),
+        ...ofShape.stocks.flatMap(({ stock, tally }) => Array.from({ length: stock.needs }, () => tally)),
       ];
-      const follows = its.joins.some(({ tally }) => !feeds.includes(tally));
-      known.set(key, { ...its, key, feeds, shuns: [...its.shuns, ...byOthers], follows });
+      const follows = ofShape.joins.some(({ tally }) => !feeds.includes(tally));
+      known.set(key, { ...ofShape, key, feeds, shuns: [...ofShape.shuns, ...byOthers], follows });
     }
     return known.get(key);
   };

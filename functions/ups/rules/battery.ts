@@ -26,19 +26,22 @@ export interface UpsSeen {
   readonly why?: string;
   /** When `on` was last known. */
   readonly at?: number;
-  /** Mains and charge are as `back` demands. */
+  /** Utility power has been back for as long as `back` requires, and the battery is charged enough. */
   readonly steady?: true;
-  /** It has been unreadable for longer than its battery could last, and the BMCs of its machines respond. So mains is probably back. */
+  /**
+   * The UPS has been unreadable for longer than its battery could last, and the BMCs of its machines respond. So utility power is probably
+   * back.
+   */
   readonly isOutlasted?: true;
-  /** Set while it reports mains and a discharge at once. */
+  /** Set while the UPS reports utility power and a discharge at the same time. */
   readonly discharge?: Discharge;
-  /** What it reports about itself. Kept while it cannot be read. */
+  /** The faults that the UPS reports about itself. They are kept while the UPS cannot be read. */
   readonly faults?: readonly TrackedUpsFault[];
-  /** Set from the first reading on battery until mains is back; if a stage was reached, until mains is steady. */
+  /** Set from the first reading on battery until utility power is back; if a stage was reached, until utility power is steady. */
   readonly outage?: {
-    /** For how long it was seen on battery since it last had mains. */
+    /** For how long the UPS was seen on battery since it last had utility power. */
     readonly batteryMs: number;
-    /** The pools that must be off, each with the time since when. Empty while there is mains. */
+    /** The pools that must be off, each with the time at which it became due. Empty while there is utility power. */
     readonly due: readonly { readonly pool: string; readonly since: number }[];
     readonly reachedStage: boolean;
     readonly low: boolean;
@@ -47,17 +50,21 @@ export interface UpsSeen {
   };
 }
 
-/** `runtime` and `charge` count after this time on battery. A flicker is shorter, and so is a self-test that the UPS does not announce. */
+/**
+ * The thresholds `runtime` and `charge` apply only after this time on battery. That excludes a brief power dip, and a self-test that the
+ * UPS does not announce.
+ */
 const flickerMs = 30_000;
-/** A shutdown goes on for this long after the last reading, because the NUT server itself shuts down when the battery is low. */
+/** Shutdowns continue for this long after the last reading, because the NUT server itself shuts down when the battery is low. */
 const unreadMs = 15 * 60_000;
 /** How long a battery is taken to last if its UPS does not say. */
 const defaultRuntimeMs = 30 * 60_000;
 
 /**
- * The state of a UPS after a reading, or after the reason why there is none.
+ * The state of a UPS after a reading, or after a failed reading, for which `reading` is the reason.
  *
- * @param time `sameMs`: for how long this process has seen the present supply without a break. `stepMs`: how much of that is new
+ * @param time `sameMs`: for how long this process has seen the current power source without a break. `stepMs`: how much of that time has
+ * passed since the previous reading
  */
 export function nextSeen(
   before: UpsSeen,
@@ -95,13 +102,16 @@ export function nextSeen(
   return { ...seen, outage: { batteryMs, due, reachedStage, low: isLow || !!outage?.low, ...left } };
 }
 
-/** Whether a UPS that was lost during an outage would have an empty battery by now. Its shutdowns must have ended too. */
+/**
+ * Whether a UPS that became unreadable during an outage would have an empty battery by now. The time in which shutdowns continue
+ * (`unreadMs`) must be over too.
+ */
 export const isPastRuntime = ({ at = 0, on, outage }: UpsSeen, now: number): boolean =>
   on === "unknown" && outage !== undefined && now - at >= Math.max(unreadMs, outage.runtimeMs ?? defaultRuntimeMs);
 
 /**
- * Since when a machine with these supplies must be off; `undefined` if it may run. It may run while one of them has not reached its stage,
- * and if a person has switched it on since.
+ * Since when a machine that is fed by these UPSes must be off; `undefined` if it may run. The machine may run while one UPS has not reached
+ * the stage of its pool, or if an operator has powered it on since.
  */
 export function dueSince({ pool }: Machine, feeds: readonly UpsSeen[], entry: LedgerEntry | undefined, now: number): number | undefined {
   const times = feeds.flatMap(({ outage }) => outage?.due.find((one) => one.pool === pool)?.since ?? []);
@@ -110,13 +120,18 @@ export function dueSince({ pool }: Machine, feeds: readonly UpsSeen[], entry: Le
   return entry?.want === "on" && !entry.emitted && Date.parse(entry.since ?? "") > since ? undefined : since;
 }
 
-/** Why a machine with these supplies must not be switched on; `undefined` if none has an outage, or another one has mains. */
+/**
+ * Why a machine that is fed by these UPSes must not be powered on; `undefined` if no UPS has an outage, or another UPS has utility power.
+ */
 export function batteryReason(feeds: readonly UpsSeen[]): string | undefined {
   const failed = feeds.find(({ outage }) => outage);
   return failed && !feeds.some(({ on, outage }) => on === "mains" && !outage) ? outageText(failed) : undefined;
 }
 
-/** Like `batteryReason`, for a cold start that a person approves. The NUT server may be among the machines that it starts. */
+/**
+ * Like `batteryReason`, for a cold start that an operator approves. Ignores a UPS that `isOutlasted`, because its NUT server may be among
+ * the machines to start.
+ */
 export const coldStartObstacle = (feeds: readonly UpsSeen[]): string | undefined =>
   batteryReason(feeds.filter(({ isOutlasted }) => !isOutlasted));
 

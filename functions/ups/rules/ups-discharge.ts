@@ -3,22 +3,24 @@ import { dischargesOnMains } from "./ups-status.ts";
 
 // Some models report `OL DISCHRG` in a power failure, and others all the time. Only the charge tells them apart.
 
-/** What was seen since a UPS began to report mains and a discharge at once. Times are wall clock milliseconds. */
+/** What was seen since a UPS began to report utility power and a discharge at the same time. Times are wall clock milliseconds. */
 export interface Discharge {
   readonly since: number;
-  /** The charge with which later ones are compared, and when it was seen. */
+  /** The reference charge with which later readings are compared, and when it was seen. */
   readonly charge?: number;
   readonly at: number;
-  /** Set while the discharge has lasted, and the battery is low or its charge falls. */
+  /** Set while the discharge has lasted at least `lastsMs`, and the battery is low or its charge is falling. */
   readonly isDraining?: true;
 }
 
-/** A self-test that the UPS does not announce is shorter. */
+/** A discharge must last this long to count, which excludes a self-test that the UPS does not announce. */
 const lastsMs = 30_000;
-/** The charge falls if it loses this many points in this time. A battery that is only kept below full is slower. */
+/**
+ * The charge counts as falling if it loses this many points in this time. A battery that is only kept below full loses charge more slowly.
+ */
 const fall = { points: 3, withinMs: 15 * 60_000 };
 
-/** The discharge after one more reading; `undefined` if the UPS reports none on mains. */
+/** The discharge after one more reading; `undefined` if the UPS reports no discharge on utility power. */
 export function nextDischarge(
   before: { readonly discharge?: Discharge; readonly reading?: UpsReading },
   reading: UpsReading,

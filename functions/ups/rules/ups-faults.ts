@@ -11,7 +11,7 @@ const meanings = {
 
 /** A fault that a UPS reports about itself. */
 export interface UpsFault {
-  /** The same for as long as the fault is. */
+  /** Identifies the fault. It does not change while the fault lasts. */
   readonly key: string;
   readonly why: string;
   readonly remedy: string;
@@ -23,7 +23,7 @@ export interface TrackedUpsFault extends UpsFault {
   readonly isLasting?: true;
 }
 
-/** Self-tests and load peaks are shorter. */
+/** A fault is reported only after this long, which excludes self-tests and load peaks. */
 const lastingMs = 10 * 60_000;
 
 /** The faults in one reading. */
@@ -40,14 +40,17 @@ export function faultsOf({ alarm, status }: UpsReading): UpsFault[] {
     );
 }
 
-/** The faults after a reading. Only one on utility power counts: on battery, some models raise an alarm or drop their other words. */
+/**
+ * The faults after a reading. Only a reading on utility power counts: on battery, some models raise an alarm or drop their other status
+ * words.
+ */
 export function nextUpsFaults(before: readonly TrackedUpsFault[], reading: UpsReading | string, now: number): readonly TrackedUpsFault[] {
   if (typeof reading === "string" || supplyOf(reading) !== "mains") return before;
   const shown = faultsOf(reading).map((fault): TrackedUpsFault => {
     const known = before.find(({ key }) => key === fault.key) ?? { ...fault, since: now };
     return Math.abs(now - known.since) >= lastingMs ? { ...known, isLasting: true } : known;
   });
-  // A self-test clears RB until it has failed again.
+  // A self-test clears `RB` until the battery fails the test again, so earlier faults are kept during the test.
   const untested = reading.status.includes("CAL") ? before.filter(({ key }) => !shown.some((fault) => fault.key === key)) : [];
   return [...shown, ...untested];
 }

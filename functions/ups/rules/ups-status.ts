@@ -2,7 +2,7 @@ import type { UpsReading } from "#adapters/ups/port.ts";
 
 // What the status words of NUT mean, also where they contradict each other. The remedies are from NUT's manuals and drivers.
 
-/** What feeds the load. A self-test counts as mains, and a forced shutdown as battery. */
+/** Which source feeds the load. A self-test counts as utility power, and a forced shutdown as battery. */
 export function supplyOf({ status }: UpsReading): "mains" | "battery" | "unknown" {
   if (status.includes("FSD")) return "battery";
   if (status.includes("OB") && status.includes("CAL")) return "mains";
@@ -10,26 +10,29 @@ export function supplyOf({ status }: UpsReading): "mains" | "battery" | "unknown
   return status.includes("OL") && !status.includes("OFF") ? "mains" : "unknown";
 }
 
-/** Whether the device itself announces a shutdown while it has mains. upsd puts the `FSD` that upsmon has ordered before all other words. */
+/**
+ * Whether the device itself announces a shutdown while it has utility power. If upsmon has set `FSD` instead, upsd puts it before all other
+ * status words.
+ */
 export const announcesShutdown = ({ status }: UpsReading): boolean =>
   status.indexOf("FSD") > 0 && status.includes("OL") && !status.includes("OB");
 
-/** Whether the UPS reports mains and a discharge at once, outside of a self-test. */
+/** Whether the UPS reports utility power and a discharge at the same time, outside of a self-test. */
 export const dischargesOnMains = ({ status }: UpsReading): boolean =>
   status.includes("OL") && status.includes("DISCHRG") && !status.includes("CAL") && !status.includes("FSD");
 
-/** Why a reading cannot be taken at its word, and what to do about it. */
+/** Why a reading cannot be trusted, and how to fix that. */
 export interface UpsDoubt {
   readonly why: string;
   readonly remedy: string;
 }
 
-/** What makes NUT report battery on a model that says `OL DISCHRG` in a power failure. */
+/** The setting that makes NUT report battery power for a model that says `OL DISCHRG` in a power failure. */
 export const dischargeRemedy = "set the flag onlinedischarge_onbattery in ups.conf (onlinedischarge before NUT 2.8.2)";
 
 const updateDriver = "Update NUT, or choose another driver for this model in ups.conf";
 
-/** What in a reading would shut pools down on mains, or keep them running on battery, or keep them off for ever. */
+/** Finds anything in a reading that would shut pools down on utility power, keep them running on battery, or keep them off for ever. */
 export function doubtOf(reading: UpsReading): UpsDoubt | undefined {
   const { charge, status } = reading;
   const hasMains = status.includes("OL");
