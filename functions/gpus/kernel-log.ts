@@ -80,7 +80,8 @@ function signOf(message: string): Omit<Sighting, "source" | "text"> | undefined 
 function factOf(message: string): KernelLine | undefined {
   const named = uuid.exec(message);
   if (named?.[2]) return { gpu: addressOf(named[1]), uuid: named[2] };
-  const [board, version] = [serial.exec(message)?.[1], driver.exec(message)?.[1]];
+  const board = serial.exec(message)?.[1];
+  const version = driver.exec(message)?.[1];
   if (board) return { serial: board };
   return version ? { driver: version } : undefined;
 }
@@ -119,7 +120,9 @@ export async function readKernelLog(lines: AsyncIterable<string>): Promise<Kerne
   /** The GPUs whose uuid has been logged, but not yet their serial. The line with the serial does not name its GPU. */
   let naming: { readonly name: { uuid: string; serial?: string }; readonly micros: number }[] = [];
   let version: string | undefined;
-  let [last, count, isWhole] = ["", 0, false];
+  let last = "";
+  let count = 0;
+  let isWhole = false;
   for await (const line of lines) {
     last = line;
     count += 1;
@@ -170,7 +173,8 @@ export function marksOf({ signs }: Logged, before: KernelMarks, hasNews: boolean
 export function signsAfter(marks: KernelMarks, { isWhole, signs }: Logged): readonly LoggedSign[] {
   const places = signs.flatMap(({ mark }, at) => {
     const shift = mark[1] - (marks.at(-1)?.[1] ?? 0);
-    const [fits, isNear] = [fitting(marks, signs, at, shift), Math.abs(shift) < nearMicros];
+    const fits = fitting(marks, signs, at, shift);
+    const isNear = Math.abs(shift) < nearMicros;
     // If the kernel may have dropped old lines, a single matching line with another time is taken to be a new line.
     return fits > (isNear || isWhole ? 0 : 1) ? { at, fits, isNear, apart: Math.abs(shift) } : [];
   });
@@ -185,7 +189,8 @@ const jitter = 2000;
 function fitting(marks: KernelMarks, signs: readonly LoggedSign[], at: number, shift: number): number {
   const count = Math.min(marks.length, at + 1);
   for (let back = 0; back < count; back += 1) {
-    const [wanted, found] = [marks.at(-1 - back), signs[at - back]?.mark];
+    const wanted = marks.at(-1 - back);
+    const found = signs[at - back]?.mark;
     if (!wanted || wanted[0] !== found?.[0] || Math.abs(found[1] - wanted[1] - shift) > jitter) return 0;
   }
   return count;

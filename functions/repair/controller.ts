@@ -58,7 +58,8 @@ export function repairController(
 function createRound(runtime: RuntimeContext, ports: Watching) {
   const { clock, picture } = runtime;
   const clusterOnly = runtime.specs.filter(isClusterOnly).map(({ id }) => id);
-  const [watchesGpus, watchesSick] = [repairsGpus(ports), repairsSick(ports)];
+  const watchesGpus = repairsGpus(ports);
+  const watchesSick = repairsSick(ports);
   /** An unchanged need is checked only once a minute, because the check reads the store and the cluster. */
   const judged = new Map<string, { readonly about: string; readonly at: number }>();
   let mayHoldStorms = watchesSick;
@@ -92,7 +93,8 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       const ofSickness = mayRepair ? sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports) : undefined;
       const ofGpus = node && node.ready !== "unknown" && !isBusy(holder) ? gpuNeedOf(machine, node, known, ports) : undefined;
       if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine) return void judged.delete(machine);
-      const [about, before] = [[ofSickness?.since, ofGpus?.event.type, ofGpus?.since].join(), judged.get(machine)];
+      const about = [ofSickness?.since, ofGpus?.event.type, ofGpus?.since].join();
+      const before = judged.get(machine);
       if (before?.about === about && clock.mono() - before.at < minuteMs) return;
       // The repair of an unhealthy machine comes first, because its GPUs cannot be verified until it is in service.
       if (!(ofSickness && (await publishIfDue(ofSickness, runtime, ports))) && ofGpus) {

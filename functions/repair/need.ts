@@ -57,7 +57,8 @@ export async function publishIfDue(need: DueRepair, runtime: RuntimeContext, { i
     [event.type, order?.type].includes(builtinTypeOf(run.event)),
   );
   // An instance whose clock is behind gives its run too early a time. So use the event ids to find the runs for this need, and their order.
-  const [ids, begun] = [new Set([idAfter(), ...alike.map(({ run }) => idAfter(run))]), new Set(alike.map((run) => run.event.id))];
+  const ids = new Set([idAfter(), ...alike.map(({ run }) => idAfter(run))]);
+  const begun = new Set(alike.map((run) => run.event.id));
   const earlier = alike.filter((run) => run.status !== "finished" || Date.parse(run.updatedAt) >= since || ids.has(run.event.id));
   const last = earlier.find(({ run }) => !begun.has(idAfter(run)));
   const outcome = last && outcomeOfRun(last);

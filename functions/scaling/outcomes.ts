@@ -76,7 +76,8 @@ export function createOutcomeRecorder(
   };
 
   return async (machine: string, run: string, entries: readonly Entry[]): Promise<Kind | undefined> => {
-    const [started, finished] = [entries[0], entries.at(-1)];
+    const started = entries[0];
+    const finished = entries.at(-1);
     if (started?.is !== "started" || finished?.is !== "finished") return undefined;
     const kind = isEventOf(wakeRequested, started.event) ? "wake" : isEventOf(sleepRequested, started.event) ? "sleep" : undefined;
     if (!kind) return undefined;

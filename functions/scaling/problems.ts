@@ -40,7 +40,8 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     ];
   });
   const short = [...pools.values()].flatMap(({ members, name, scale }): Problem[] => {
-    const [awake, minimum] = [members.filter(isAwake).length, scale.minAt(now)];
+    const awake = members.filter(isAwake).length;
+    const minimum = scale.minAt(now);
     if (awake >= minimum || !members.some(({ state }) => state === "asleep")) return [];
     const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleeping machines are not being woken`;
     return [
@@ -94,10 +95,8 @@ function stoppedPools({ pools }: Fleet): Problem[] {
   return [...pools.values()].flatMap(({ members, name }): Problem[] => {
     const next = members.find(({ entry, poolStopped, state }) => poolStopped && state === "asleep" && !entry.quarantine);
     if (!next) return [];
-    const [what, why] = [
-      `Lightsout stopped waking machines in pool ${name}`,
-      `${next.poolStopped}. Scaling resumes after a successful wake`,
-    ];
+    const what = `Lightsout stopped waking machines in pool ${name}`;
+    const why = `${next.poolStopped}. Scaling resumes after a successful wake`;
     return [{ kind: "wakes", subject: name, severity: "urgent", what, why, machines: [], commands: [lightsout("wake", next.name)] }];
   });
 }
@@ -144,10 +143,8 @@ function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Problem[] {
     const pod = pods.find(({ shape }) => whyNot(shape, template, template.room, scheduling.selects) === undefined);
     const block = pod && (whyNotWoken(member, now) ?? budget(name));
     if (!pod || !block) continue;
-    const [what, why] = [
-      "Pods are waiting for a sleeping machine that Lightsout is not allowed to wake",
-      `${pod.name} fits on ${name}, but ${block}`,
-    ];
+    const what = "Pods are waiting for a sleeping machine that Lightsout is not allowed to wake";
+    const why = `${pod.name} fits on ${name}, but ${block}`;
     const commands = [lightsout("why pod", pod.name)];
     return [{ kind: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
   }

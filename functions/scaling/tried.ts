@@ -39,7 +39,8 @@ export const triedLike = ({ learned: { template }, name }: Member, pod: Pod, dem
 
 /** Returns a function that changes a pod so that it fits on none of these Nodes. */
 export function keepingOff(values: readonly string[]): (pod: Pod) => Pod {
-  const [others, id] = [[[{ key: nodeName, operator: "NotIn", values }]], stableId(values.join())];
+  const others = [[{ key: nodeName, operator: "NotIn", values }]];
+  const id = stableId(values.join());
   const shapes = new Map<Shape, Shape>();
   return (pod) => {
     const { shape } = pod;
@@ -134,7 +135,8 @@ export function createJudge(
 
   return {
     wakeOf(cause, machine) {
-      const [pods, member] = [podsOf(cause), members.get(machine)];
+      const pods = podsOf(cause);
+      const member = members.get(machine);
       if (!pods[0] || !takesPods(member?.node) || runs(machine, cause)) return undefined;
       const { free, template } = member.node;
       const before = member.learned.template ?? template;

@@ -46,7 +46,8 @@ export function upsController(
   const { attention, clock, picture } = runtime;
   const { supplies } = ports;
   const readers = supplies.map((supply) => createReader(supply, runtime));
-  const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
+  const shutDown = createShutdown(worker, ports);
+  const bringBack = createReturn(worker, ports);
   let told: readonly Problem[] | undefined;
 
   const reconcile = async ({ signal }: Round): Promise<void> => {

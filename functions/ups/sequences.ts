@@ -45,7 +45,9 @@ export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inven
     if (causes.size === 0) return [];
     const [powers, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
     const needsOrder = (name: string) => {
-      const [order, entry, power] = [orders.of(name), entryOf(name), powerRecord.in(powers, name)];
+      const order = orders.of(name);
+      const entry = entryOf(name);
+      const power = powerRecord.in(powers, name);
       // A machine that was shut down for the battery is checked again. It may have started when utility power returned, after its power
       // state was last read.
       if (!order) return !(entry?.want === "off" && !entry.shed && power?.state === "off" && !claims.has(encodeToken(name)));

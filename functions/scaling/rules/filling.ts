@@ -149,7 +149,8 @@ export function steerFounders(groups: readonly Group[], machines: readonly Candi
     if (wanted < 2) continue;
     const counts = groups.map(() => 0);
     for (const { group } of members) counts[group.at] = group.pods.length;
-    const [ofKind, room] = [new Map<Kind, number>(), new Map<string, number>()];
+    const ofKind = new Map<Kind, number>();
+    const room = new Map<string, number>();
     for (const { kind, template } of machines) {
       const domain = domainOf(tally, template);
       if (domain === undefined || room.get(domain) === wanted) continue;

@@ -169,7 +169,8 @@ export function tie(pods: readonly Pod[], avoided: Iterable<PodTerm>) {
   const tiesOf = (pod: Pod): Ties | undefined => {
     const ofShape = own.get(pod.shape.id);
     if (tallies.size === 0 || !ofShape) return undefined;
-    const [fed, byOthers] = [fedBy(neighbourOf(pod)), shunned.get(pod) ?? []];
+    const fed = fedBy(neighbourOf(pod));
+    const byOthers = shunned.get(pod) ?? [];
     if (fed.length + byOthers.length + ofShape.shuns.length + ofShape.joins.length + ofShape.spreads.length + ofShape.stocks.length === 0)
       return undefined;
     const key = `${pod.shape.id} ${fed.map(({ id }) => id)} ${byOthers.map(({ tally }) => tally.id)}`;
