@@ -15,22 +15,26 @@ import type { BootHardware } from "../recovery/rules/patience.ts";
 export interface Boot {
   /** When its Node became Ready, in milliseconds since the epoch. */
   readonly at: number;
-  /** From power on, or else from its last sign of life, until Ready. Absent if that was not seen. */
+  /**
+   * The time from the power-on, or else from the machine's last sign of life, until the Node was Ready. Absent if that was not observed.
+   */
   readonly tookMs?: number | undefined;
-  /** Lightsout switched it on, so the time includes its firmware. Any other boot may have been a kexec. */
+  /** Lightsout powered the machine on, so the time includes the firmware's startup. Any other boot may have been a kexec. */
   readonly cold: boolean;
   readonly bootId?: string | undefined;
-  /** The run that started or restarted it. */
+  /** The run that started or restarted the machine. */
   readonly run?: string | undefined;
   readonly hardware?: BootHardware;
 }
 
 const bootsRecord = machineRecord<readonly Boot[]>("seen", "boots.");
 
-/** The newest boots are kept, and besides the newest cold ones, so that a series of restarts does not displace those. */
+/**
+ * How many of the newest boots are kept. The newest cold boots are kept in addition, so that a series of restarts does not displace them.
+ */
 const kept = { all: 10, cold: 5 };
 
-/** The cold boots that say how long the machine needs now. */
+/** The most recent cold boots, which show how long the machine currently takes to boot. */
 export const recentColdBoots = (boots: readonly Boot[]): readonly Boot[] => boots.filter(({ cold }) => cold).slice(-kept.cold);
 
 /** A machine's recent boots, the newest last. */
@@ -55,9 +59,9 @@ export const readFirmware = async (store: EventStore, machine: string): Promise<
   firmwareOf(...(await Promise.all([hardwareRecord.get(store, machine), powerRecord.get(store, machine)])));
 
 /**
- * Adds a boot. Every worker sees it and calls this; their clocks may differ, so the longest time counts.
+ * Records a boot. Every Lightsout instance sees the boot and calls this. Their clocks may differ, so the longest duration is kept.
  *
- * @param memory what its Node reported before this boot, and reports now
+ * @param memory the memory that the Node reported before this boot, and that it reports now
  */
 export async function noteBoot(
   store: EventStore,
@@ -70,7 +74,7 @@ export async function noteBoot(
   await bootsRecord.change(store, machine, (stored = []) => {
     const known = stored.find(({ bootId }) => bootId === boot.bootId);
     if (known) return isBetter(added, known) ? stored.map((one) => (one === known ? added : one)) : undefined;
-    // What was not known at an earlier boot has been read since, and a change of it comes with a boot.
+    // Fill in the hardware details that were unknown at earlier boots. They have been read since, and they can only change with a boot.
     const earlier = withDrill(stored, drill?.run === boot.run ? undefined : drill).map((one) => ({
       ...one,
       hardware: { ...firmware, memory: memory.before, ...one.hardware },
@@ -83,7 +87,9 @@ export async function noteBoot(
 
 const isBetter = (boot: Boot, known: Boot): boolean => (boot.cold === known.cold ? (boot.tookMs ?? 0) > (known.tookMs ?? 0) : boot.cold);
 
-/** A drill has measured a cold boot, also if no worker saw it, as before this record existed. */
+/**
+ * Adds the cold boot that the drill measured if no Lightsout instance recorded it, for example because the drill is older than this record.
+ */
 function withDrill(boots: readonly Boot[], drill: Drill | undefined): readonly Boot[] {
   if (!drill || drill.withoutCluster) return boots;
   const at = Date.parse(drill.at);

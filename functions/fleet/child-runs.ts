@@ -21,13 +21,15 @@ import {
 } from "#events";
 import { traitsOf } from "../rules/traits.ts";
 
-/** How child runs ended. For functions that work on many machines: they claim none themselves and start a run for each. */
+/**
+ * Tracks child runs, for functions that work on many machines. Such a function claims no machine itself, and starts a child run for each.
+ */
 export interface ChildRuns {
-  /** The id of the run that `by` started when it emitted `emitted`. */
+  /** The id of the child run that the run `by` started in its step `emitted`. */
   idOf(by: string, emitted: string, event: EventDefinition): string;
   /**
-   * How the run ended that `by` started when it emitted `emitted`, or `undefined` while it is still running. `parked`: the run waits for a
-   * person.
+   * The outcome of the child run that the run `by` started in its step `emitted`, or `undefined` while the child is still running. The
+   * status `parked` means that the child is waiting for an operator.
    */
   ended(by: string, emitted: string, event: EventDefinition): Promise<Ended | undefined>;
   /**
@@ -80,7 +82,7 @@ export function createChildRuns(options: {
       const open = await runs.unfinished(run);
       if (open?.status === "parked") return { run, status: "parked", reason: open.reason };
       if (open && open.status !== "finished") return undefined;
-      // The index would search the runs of 90 days, and a parent asks about all its children again and again.
+      // Read the journal directly. The run index would search the runs of 90 days, and a parent polls all its children repeatedly.
       const last = (await store.log.last("journal", journalSubject(options.functionOf(event).id, run)))?.data as Entry | undefined;
       if (last?.is !== "finished") return undefined;
       const { code } = outcomeOfEnd(last);

@@ -1,7 +1,7 @@
 import { createBus, createRuns, driftCheckRequested, type EventStore, hasActed, readJournal } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
 
-/** The Talos watcher also detects the changes that runs make, at most this much later. */
+/** The Talos watcher also detects the changes that runs make. A detection within this time after a run's change is the same change. */
 const detectionMs = 15 * 60_000;
 /** How many of a machine's runs are searched. */
 const maxRuns = 200;

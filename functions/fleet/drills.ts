@@ -13,7 +13,10 @@ export interface Drills {
   of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
   /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
   forgetOutlets(machine: string): Promise<void>;
-  /** Records that the machine could not be forced off, which invalidates its drills. A machine without a drill gets `graceful` for that. */
+  /**
+   * Records that the machine could not be forced off, which invalidates its drill. If the machine has no drill yet, the failure is stored
+   * with the result of the graceful power cycle, `graceful`.
+   */
   failForceOff(machine: string, graceful?: Omit<Drill, "at">): Promise<void>;
 }
 
@@ -65,16 +68,16 @@ async function identityNow(machine: string, power: Powers): Promise<BmcIdentity 
   }
 }
 
-/** What a person agrees to for several drills. */
+/** The plan that an operator approves for the drills of several machines. */
 export type DrillPlan = {
   readonly order: readonly PlannedDrill[];
-  /** Why machines are left out, by their names. */
+  /** The reason why each skipped machine is left out, by machine name. */
   readonly left: Readonly<Record<string, string>>;
   /** Set if any machine is forced off. */
   readonly forceOff?: ForceOffWish;
 };
 
-/** For a machine with outlets, also those and the doubts about them. */
+/** One drill of a plan. For a machine with outlets, it includes the outlets and the risks that need approval. */
 export type PlannedDrill = {
   readonly machine: string;
   readonly outlets?: OutletIds;
@@ -82,14 +85,14 @@ export type PlannedDrill = {
   readonly forceOff?: true;
 };
 
-/** The steps of `drill-each` that ask, and that start a drill. */
+/** The names of the steps in which `drill-each` asks for approval and starts each drill. */
 export const drillAgreement = {
   function: "drill-each",
   asked: "agree to the order",
   emitted: (machine: string): string => `drill ${machine}`,
 } as const;
 
-/** What a person has agreed to for this machine, if an open run of `drill-each` has emitted the event. */
+/** The drill that an operator approved for this machine, if an open run of `drill-each` emitted the event. */
 export async function agreedDrill(
   event: { readonly source: string; readonly id: string },
   machine: string,

@@ -1,8 +1,8 @@
 import { type EventStore, isDistrusted, machineRecord, powerRecord, singleRecord } from "#events";
 
-/** What outlasts the run that has fenced a machine. */
+/** The records that outlast the run that fenced a machine. */
 export interface Fences {
-  /** Notes the boot that counts as ended, before the taint is set. */
+  /** Records the boot that the fence assumes has ended. Called before the out-of-service taint is set. */
   noteFenced(machine: string, fence: Fence): Promise<void>;
   /** Whether the machine's BMC has reported a false Off, so that its Off proves nothing now. */
   distrusts(machine: string, wasFoundOff: boolean): Promise<boolean>;
@@ -13,11 +13,11 @@ export interface Fences {
   setFailedTaint(failed: Omit<FailedTaint, "at"> | undefined): Promise<void>;
 }
 
-/** A fence, until its machine reports another boot id. */
+/** The record of a fence. It is kept until the machine reports another boot id. */
 export interface Fence {
   readonly run: string;
   readonly bootId: string;
-  /** That boot has reported again, and the machine is not quarantined for it yet. */
+  /** The fenced boot has reported again, so it had not ended. The machine is not quarantined for that yet. */
   readonly isOutlived?: true;
 }
 

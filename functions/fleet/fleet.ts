@@ -16,8 +16,8 @@ import type { Scale } from "../rules/policy.ts";
 import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
 
 /**
- * `returning`: a run other than a wake is bringing it back. `leaving`: a sleep has begun and can still be called off. `away`: it does not
- * serve for another reason.
+ * `returning`: a run other than a wake is bringing the machine back. `leaving`: a sleep has begun and can still be cancelled. `away`: the
+ * machine does not serve for another reason.
  */
 export type MachineState = "serving" | "waking" | "returning" | "leaving" | "asleep" | "away";
 
@@ -34,25 +34,25 @@ export interface Member {
   readonly power: PowerSeen | undefined;
   readonly watts: Watts | undefined;
   readonly drill: Drill | undefined;
-  /** As last measured by a wake or a drill, else as configured. */
+  /** The machine's boot time, as last measured by a wake or a drill, or else as configured. */
   readonly bootMs: number;
-  /** It has had repeated unplanned outages. */
+  /** The machine has had repeated unplanned outages. */
   readonly isOffender?: boolean;
-  /** The open run that switches it. Of several, the one that waits for a person, or else a wake. */
+  /** The open run that changes the machine's power state. If there are several, a run that waits for an operator wins, and then a wake. */
   readonly run: RunSummary | undefined;
   readonly planned: PlannedWake | undefined;
-  /** Why it must be left as it is: a freeze, a hold, a quarantine, a person's *off*, or a battery. */
+  /** Why the machine must be left alone: a freeze, a hold, a quarantine, an operator's power-off, or a UPS on battery. */
   readonly restricted: string | undefined;
   readonly observed: boolean;
   /** Set while so many wakes of its pool have failed that no more are planned. */
   readonly poolStopped?: string;
-  /** It is lost, or being recovered or repaired. It may never return, so it is no capacity. */
+  /** The machine is lost, or is being recovered or repaired. It may never return, so it does not count as capacity. */
   readonly isLost?: true;
-  /** It has an open incident, even if its Node is Ready or it is part of a mass failure. */
+  /** The machine has an open incident. This is set even if its Node is Ready or it is part of a mass failure. */
   readonly hasIncident?: true;
 }
 
-/** A pod that is still bound to a lost Node, and will be pending when that is fenced. */
+/** A pod that is still bound to a lost Node, and will be pending once the machine is fenced. */
 export type DisplacedPod = PendingPod & { readonly lostNode: string };
 
 /** A snapshot of everything that scaling decisions depend on. */
@@ -93,11 +93,14 @@ export const isAwake = (member: Member): boolean =>
 /** The pods that need a Node now or soon. */
 export const podsToPlace = ({ displaced }: Fleet, load: Load | undefined): PendingPod[] => [...(load?.pending ?? []), ...displaced];
 
-/** Whether a sleeper was seen to go on after it had been seen off. */
+/** Whether a sleeping machine was seen to power on after it had been seen off. */
 export const isSwitchedOn = ({ learned: { sleep }, power }: Member): boolean =>
   power?.state === "on" && sleep?.off !== undefined && Date.parse(power.since ?? "") > sleep.off.at;
 
-/** Whether a sleeper that is off has a Node again, or was never noted as off: a wake or a sleep has ended early, or etcd was restored. */
+/**
+ * Whether a sleeping machine that is off has a Node again, or was never recorded as off. That happens if a wake or a sleep ended early, or
+ * if etcd was restored.
+ */
 export const isSleepUnfinished = ({ entry, learned: { sleep }, node, observed, power, restricted, scale }: Member): boolean =>
   entry.asleep === true &&
   sleep !== undefined &&
@@ -107,14 +110,14 @@ export const isSleepUnfinished = ({ entry, learned: { sleep }, node, observed, p
   !power.silent &&
   (!sleep.off || (scale?.node === "delete" && !sleep.keepsNode && node?.ready === false));
 
-/** Why a sleeping machine is not woken by itself now; `undefined` if it can be. */
+/** Why a sleeping machine cannot be woken automatically now; `undefined` if it can. */
 export function whyNotWoken(member: Member, now: number): string | undefined {
   const { learned, node, observed, power, restricted, run } = member;
   if (restricted !== undefined) return restricted;
   if (observed) return "trust is observe";
   if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) is working on it: ${run.reason}`;
   if (member.poolStopped && !node?.ready) return member.poolStopped;
-  // A sleep is called off without the BMC.
+  // Cancelling a sleep does not need the BMC.
   if (power?.silent && member.state !== "leaving") return `${bmcFailureText(power.silent)}: ${power.silent.why}`;
   if (isSwitchedOn(member) && !node?.ready) return "it is on, but its Node is not Ready: somebody may be working on it";
   return backoffOf(learned, "wake", now)?.why;
@@ -131,7 +134,7 @@ export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: M
 
 const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on request" };
 
-/** Says who decides about a machine of this pool, unless Lightsout does. */
+/** Describes who scales this pool; `undefined` if Lightsout does, or if the pool does not scale. */
 export const otherScaler = (scale: Scale | undefined): string | undefined =>
   scale && scale.by !== "lightsout" ? otherScalers[scale.by] : undefined;
 

@@ -38,7 +38,7 @@ import { readUnverifiedChange, type UnverifiedChange } from "./unverified-change
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
-  /** The signs that let a silent machine count as lost before its patience ends. */
+  /** The evidence that lets an unresponsive machine count as lost before its grace period ends. */
   readonly evidence: Evidence;
   /** Versions of Talos that the machine was upgraded to but did not come up with, the newest last. */
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number; readonly cause?: string | undefined }[]>;
@@ -46,9 +46,9 @@ export interface History {
   unfinishedUpgrades(machine: string, runs: readonly string[]): Promise<readonly string[]>;
   /** The last upgrade, configuration change or firmware update among these runs, if it has acted and ended before its checks. */
   unverifiedChange(machine: string, runs: readonly string[]): Promise<UnverifiedChange | undefined>;
-  /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
+  /** The build of Talos that the machine ran when Talos last responded; `undefined` if it never has. */
   lastBuild(machine: string): Promise<Build | undefined>;
-  /** The version of Talos that it ran then. */
+  /** The version of Talos that the machine ran when Talos last responded. */
   lastVersion(machine: string): Promise<string | undefined>;
   /** The machines with repeated unplanned outages. */
   repeatOffenders(): Promise<readonly string[]>;
@@ -64,11 +64,11 @@ export interface History {
   eventAgo(position: number): Promise<number | undefined>;
   /** The last outage of the cluster's API that began after this event position. `until` is absent until an instance reports its end. */
   lastApiOutage(position: number): Promise<{ readonly since: number; readonly until?: number } | undefined>;
-  /** The same for the last outage since the machine's open incident began. */
+  /** Like `lastApiOutage`, for the last outage since the machine's open incident began. */
   apiOutageDuringLoss(machine: string): ReturnType<History["lastApiOutage"]>;
   /** Whether a power failure of the whole site explains that the machine is silent. */
   isInBlackout(machine: string): Promise<boolean>;
-  /** What a lost machine has done during its present loss; `undefined` if nothing is recorded. */
+  /** The signs of life that a lost machine has shown during its current failure; `undefined` if none are recorded. */
   life(machine: string): Promise<Life | undefined>;
   /** Records a reading of a lost machine, if it shows something new. `graceMs` is the machine's grace period. */
   noteLife(machine: string, mark: LifeMark, graceMs: number): Promise<Life | undefined>;
@@ -79,8 +79,8 @@ export interface History {
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
   loss(machine: string): Promise<{ readonly incident: string; readonly openedAt: string } | undefined>;
   /**
-   * Of a machine with an open incident: its last sign of life before that was opened, and whether its Node had announced a shutdown. Times
-   * are milliseconds since the epoch.
+   * For a machine with an open incident: its last sign of life before the incident was opened, and whether its Node had announced a
+   * shutdown. Times are milliseconds since the epoch.
    */
   silence(
     machine: string,
@@ -93,7 +93,7 @@ export interface History {
    * one.
    */
   repairs(machine: string): Promise<{ readonly done: number; readonly isSettled: boolean }>;
-  /** Stores a new comparison of its firmware, from which the attention list is made. */
+  /** Stores a new comparison of the machine's firmware with the declared firmware. The attention list reports drift from it. */
   noteFirmware(machine: Machine, comparison: Comparison): Promise<void>;
   /** The machine's drift as last reported: empty if it is gone or was never reported. */
   drift(machine: string): Promise<readonly Drift[]>;
@@ -104,11 +104,11 @@ export type Drift = {
   readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes" | "firmware";
   readonly declared: string;
   readonly running: string;
-  /** The configuration differs only in its installer and its versions of Kubernetes, which upgrades are about. */
+  /** The configuration differs only in its installer and its Kubernetes versions, which are changed by upgrades. */
   readonly onlyVersions?: boolean | undefined;
 };
 
-/** @param clock without it, moments have only the wall clock */
+/** @param clock if omitted, `moment` returns only the wall clock time */
 export function createHistory(store: EventStore, now: () => number, clock?: Clock): History {
   const bus = createBus(store, [upgradeRolledBack, driftFound, driftGone, clusterSeen]);
   const ledger = createLedger(store);
@@ -124,7 +124,7 @@ export function createHistory(store: EventStore, now: () => number, clock?: Cloc
     }
     return last;
   };
-  /** All writers name a loss in this way, so that no writer resets the record of another. */
+  /** The id of the machine's current failure. All writers of `life` use this id, so that no writer resets the record of another. */
   const lossOf = async (machine: string): Promise<string | undefined> => {
     const known = await incidents.of(machine);
     if (known?.state === "open") return known.id;
@@ -136,7 +136,7 @@ export function createHistory(store: EventStore, now: () => number, clock?: Cloc
     started: async (machine) => (await ledger.of(machine)).anew,
     async lastBuild(machine) {
       const seen = await talosRecord.get(store, machine);
-      // Earlier versions have noted only the schematic.
+      // Earlier versions of Lightsout stored only the schematic.
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
     lastVersion: async (machine) => (await talosRecord.get(store, machine))?.boot?.version,

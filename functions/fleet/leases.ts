@@ -6,9 +6,9 @@ import type { Renewal } from "../rules/storms.ts";
 /** A machine's lease. */
 export interface Lease {
   readonly machine: string;
-  /** Its Node as the kubelet last reported it. */
+  /** The machine's Node as the kubelet last reported it. */
   node: NodeView;
-  /** On the monotonic clock. */
+  /** When the lease was last renewed, on the monotonic clock. */
   readonly renewedAt: number;
   /** False if the lease was already in this state when the watch began, so it may be older. */
   readonly wasSeenRenewed: boolean;

@@ -5,13 +5,13 @@ import { builtinTypeOf, type Incident, isAsleep, isRecovery, type Storm } from "
 import { failureTime, fleet, type Renewal, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { DisplacedPod, Member } from "./fleet.ts";
 
-/** What is known about losses, apart from the members. */
+/** The facts about machine failures that `Member` does not include. */
 export interface Losses {
   incidentOf(machine: string): Incident | undefined;
   renewalOf(machine: string): Renewal | undefined;
   isHeld(machine: Machine): boolean;
   readonly storms: readonly Storm[];
-  /** Without them, only `storms` count as mass failures. */
+  /** If `undefined`, only the stored `storms` count as mass failures. */
   readonly limits: StormLimits | undefined;
   /** The machines whose lease is late. They reveal a mass failure before its last Node is Unknown. */
   readonly late: ReadonlySet<string> | undefined;
@@ -44,7 +44,7 @@ export function displacedFrom(lost: readonly Member[], load: Load | undefined, {
     if (!node || node.ready || entry.want === "off" || incidentOf(name)?.ended || isHeld(machine)) return [];
     return node.pods.flatMap((pod) => (pod.noSuccessor ? [] : { ...pod, lostNode: machine.node }));
   });
-  // A pod that names its Node is pending already.
+  // Skip pods that are already pending, which is possible for a pod that names its Node.
   const pending = new Set(pods.length > 0 ? load?.pending.map(({ name }) => name) : []);
   return pods.filter(({ name }) => !pending.has(name));
 }

@@ -31,13 +31,13 @@ const followChanges = shareSubscription<Watchable, Picture>((cluster, notify) =>
 });
 
 /**
- * Watches the Nodes without the renewals of their leases, which are almost all changes. Subscribers share the comparison, so one that
- * comes late does not get the Nodes that have not changed since.
+ * Watches the Nodes, ignoring lease renewals, which are almost all changes. Subscribers share one comparison, so a late subscriber is not
+ * told about Nodes that have not changed since it subscribed.
  */
 export const watchNodeChanges = (cluster: Watchable, onChange: (picture: Picture) => void): Promise<Release> =>
   followChanges(cluster, onChange);
 
-/** A Node has changed, come or gone, or the API has stopped or begun to answer. */
+/** A controller input that fires when a Node changes, is added or is removed, and when the API becomes reachable or unreachable. */
 export const nodeChanges =
   (cluster: Watchable): Input =>
   (onChange) =>

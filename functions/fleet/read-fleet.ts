@@ -96,7 +96,7 @@ async function readLosses({ ports, runtime, storm }: ScalingSources, { holds, no
   };
 }
 
-/** Returns a function that tells the state of a machine that a run switches or whose wake is planned, and `undefined` of any other. */
+/** Returns a function that gives a machine's state if a run is changing its power or a wake is planned, and otherwise `undefined`. */
 export async function readPhases(sources: Omit<ScalingSources, "stopFile">): Promise<(machine: Machine) => MachineState | undefined> {
   const site = await readSite({ ...sources, stopFile: () => undefined }, undefined);
   return (machine) =>
@@ -148,7 +148,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
   const [hold] = holdsCovering(site.holds, machine);
   const battery = entry.want === "off" ? site.batteryOf(name) : undefined;
   const runs = site.switchingRuns.get(name);
-  // A run that waits for the end of quiet hours does not count, because a wake takes the sleeper from it.
+  // A run that waits for the end of quiet hours is ignored, because a wake would take the sleeping machine over from that run.
   const sleepsOn = isAsleep(entry) && runs?.every(({ guard }) => guard === "quiet") === true;
   const facts: Facts = {
     name,
@@ -176,7 +176,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
 const takesNoGpuPods = ({ left, machine }: LedgerEntry, { seen }: Site): boolean =>
   setAside(gpusRecord.in(seen, machine)).length > 0 || left?.obligations.some(({ kind }) => kind === "no-gpu-pods") === true;
 
-/** What a machine offers while it takes no GPU pods, so that none wakes it. */
+/** A machine's template without its GPUs, for a machine that accepts no GPU pods, so that a pending GPU pod does not wake it. */
 function withoutGpus({ labels, room, ...rest }: Template): Template {
   const amounts = Object.fromEntries(Object.entries(room.amounts).filter(([name]) => !isGpuResource(name)));
   return { ...rest, labels: { ...labels, [noGpuPods]: gpuFaultValue }, room: { amounts, devices: [] } };
@@ -198,7 +198,7 @@ function stateOf({ bootMs, entry, node, planned, power, run }: Facts, sleepsOn: 
   if (!entry.asleep && isSleep(run) && !waitsForPerson(run) && !planned) return "leaving";
   if (!entry.asleep && takesPods(node)) return "serving";
   const otherwise = entry.asleep || sleepsOn ? "asleep" : "away";
-  // Pods must not wait with a run that waits for a person or for a BMC.
+  // Pending pods must not count on a machine whose run is waiting for an operator or for a BMC.
   const waitsForBmc = entry.asleep && power?.silent && run?.guard !== undefined;
   if (waitsForPerson(run) || waitsForBmc) return otherwise;
   // A wake may wait for hours behind a recovery that is held back.
@@ -223,12 +223,15 @@ function poolsOf(all: Fleet["members"], policy: Policy, { demands, now }: Site):
   return pools;
 }
 
-/** Each new cause may fail twice, and every Job with a new name is a new cause. So the pool has a limit of its own. */
+/**
+ * How many failed wakes stop a pool. The pool needs its own limit, because each new cause may fail twice, and every Job with a new name is
+ * a new cause.
+ */
 const maxFailures = 4;
 
 /**
- * Counts the quarantined sleepers that failed well after the pool's last good wake. The margin is needed because, of wakes that start
- * together, the failed ones end last.
+ * Why no more wakes are planned in a pool. Counts the sleeping machines that were quarantined well after the pool's last successful wake.
+ * The margin is needed because, when several wakes start together, those that fail end last.
  */
 function whyPoolStops(members: readonly Member[]): string | undefined {
   const wokeAt = members.reduce((last, { learned }) => Math.max(last, learned.lately?.at(-1)?.at ?? 0), 0);

@@ -8,28 +8,28 @@ import { defaultWakesPerDay, type Scale } from "../rules/policy.ts";
 /** What Lightsout has learned about a machine of a pool that scales. */
 export type Learned = {
   readonly machine: string;
-  /** What its Node offered when it last served, and when that last changed by more than a boot changes it. */
+  /** What the machine's Node offered when it last served, and when that last changed by more than the usual variation between boots. */
   readonly template?: Template;
   readonly templateAt?: number;
-  /** From power on until it served, at its last wake. */
+  /** The time from the power-on until the machine served, at its last wake. */
   readonly bootMs?: number;
-  /** What it drew while it was empty, before its last sleep. */
+  /** The machine's draw while it was idle, before its last sleep. */
   readonly idleWatts?: number | undefined;
-  /** Set from before its shutdown until it serves again. */
+  /** Set from just before the machine's shutdown until it serves again. */
   readonly sleep?: Sleep | undefined;
-  /** The sums of all sleeps that have ended. */
+  /** Totals over all sleeps that have ended: the number of wakes, and the energy saved. */
   readonly wakes?: number;
   readonly savedWh?: number;
-  /** Its wakes in the last day. */
+  /** The machine's wakes in the last day. */
   readonly lately?: readonly { readonly at: number; readonly causes: readonly string[] }[];
-  /** It does not fall asleep by itself before then. */
+  /** The machine is not put to sleep automatically before this time. */
   readonly keptAwake?: Until | undefined;
-  /** Its last wake or sleep did not succeed, so the next one does not start by itself before then. */
+  /** The machine's last wake or sleep did not succeed, so the next attempt does not start automatically before this time. */
   readonly backoff?: Backoff | undefined;
   /** The scaler's last verdict on an awake machine: why it stays awake, or when it falls asleep. */
   readonly stays?: string | undefined;
   readonly sleepsAt?: number | undefined;
-  /** With trust `observe`: the times in which it would have slept. The last one may have no end yet. */
+  /** With trust `observe`: the periods in which the machine would have slept. The last period may have no end yet. */
   readonly wouldSleep?: readonly WouldSleep[] | undefined;
 };
 
@@ -38,10 +38,10 @@ type Until = { readonly until: number; readonly why: string };
 /** `times` counts how many wakes or sleeps in a row did not succeed; `run` is the last of them. */
 export type Backoff = Until & { readonly of: "wake" | "sleep"; readonly run?: string; readonly times?: number };
 
-/** Whether a backoff lasts, or the attempt after it may still be under way. */
+/** Whether a backoff is still in effect, or the attempt that follows it may still be in progress. */
 export const isRecent = ({ until }: Backoff, now: number): boolean => now < until + 3_600_000;
 
-/** The backoff that holds the next wake, or the next sleep, back now. */
+/** The backoff that currently delays the next wake or the next sleep, if any. */
 export const backoffOf = ({ backoff }: Learned, of: Backoff["of"], now: number): Backoff | undefined =>
   backoff?.of === of && backoff.until > now ? backoff : undefined;
 
@@ -56,11 +56,14 @@ export type Sleep = {
   readonly gpus: number;
   /** What Talos ran; `null` if Lightsout cannot ask Talos. */
   readonly system: { readonly version: string; readonly schematic: string | null } | null;
-  /** Its Node is not deleted, because the storage would forget a setting with it. */
+  /** The Node is not deleted, because the storage system would lose a setting together with the Node. */
   readonly keepsNode?: true;
-  /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
+  /**
+   * When the machine was seen off, and the BMC's log entries up to then about power loss, buttons and chassis intrusion. `log` is `null` if
+   * the log could not be read.
+   */
   readonly off?: { readonly at: number; readonly log: readonly string[] | null };
-  /** A change of its power that was seen, and that Lightsout did not cause. */
+  /** An observed change of the machine's power state that Lightsout did not cause. */
   readonly disturbed?: string;
   /** The disturbances that a person has accepted, or that Lightsout caused itself. */
   readonly excused?: readonly string[];
@@ -83,26 +86,28 @@ export type Demand = {
   readonly request?: {
     readonly run: string;
     readonly until: number;
-    /** Of a timed wake: the time that was ordered, and when the machine is started for it. The request does nothing before `from`. */
+    /** For a timed wake: the requested time, and when the machine is started to meet it. The request has no effect before `from`. */
     readonly at?: number;
     readonly from?: number;
-    /** When it was found that the machine has slept through the whole period. It is then kept only to tell a person. */
+    /** When Lightsout found that the machine had slept through the whole period. The request is then kept only to report that. */
     readonly missedAt?: number;
     readonly machine?: string;
     readonly pool?: string;
     readonly awake?: number;
-    /** How many were awake when it first asked for more. */
+    /** How many machines were awake at the first request for more, so that a repeated request does not add more each time. */
     readonly before?: number;
   };
-  /** The scheduler refuses its pods on awake machines that have room for them, so a sleeper is tried. */
+  /** The scheduler does not place the demand's pods on awake machines that have room for them, so a sleeping machine is tried. */
   readonly refused?: true | undefined;
-  /** Its wakes that have failed in a row. */
+  /** The wakes for this demand that have failed in a row. */
   readonly failed?: readonly { readonly machine: string; readonly run: string }[] | undefined;
-  /** The kinds of machine that were woken for it and got none of its pods. */
+  /** The kinds of machine that were woken for this demand and received none of its pods. */
   readonly tried?: readonly Tried[] | undefined;
-  /** It has no pods, and is kept only for `tried`. */
+  /** The demand has no pods, and is kept only to remember `tried`. */
   readonly dormant?: true | undefined;
-  /** Set while it wakes nothing. `shapes` are those of its pods when the wake of `machine` did not help them. */
+  /**
+   * Set while the demand wakes no more machines. `shapes` are the shapes of its pods at the time when waking `machine` did not help them.
+   */
   readonly stopped?:
     | { readonly at: number; readonly why: string; readonly shapes?: readonly string[]; readonly machine?: string }
     | undefined;
@@ -114,11 +119,14 @@ export type Tried = {
   readonly at: number;
   readonly why: string;
   readonly shapes: readonly string[];
-  /** What the pods could see of the machine: a digest, and its room. Absent if the reason holds for this machine alone. */
+  /**
+   * The machine's properties that matter to the pods, as a digest, and its free resources. Absent if the reason applies only to this
+   * machine.
+   */
   readonly kind?: { readonly digest: string; readonly amounts: Amounts };
 };
 
-/** Of a timed wake: the time that was ordered, when the machine is started for it, and until when it stays awake. */
+/** For a timed wake: the requested time, when the machine is started to meet it, and until when the machine stays awake. */
 export type Times = { readonly at: number; readonly from: number; readonly until: number };
 
 /** The requests that have not expired, and have begun or will within `aheadMs`; each with its cause. */
@@ -207,7 +215,7 @@ const lasting = (template: Template) => ({
 export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolean =>
   a.devices.length === b.devices.length && isAboutAsMuch(a.amounts, b.amounts);
 
-/** Whether a Node offers fewer devices than it did, by DRA or by a device plugin, whose resources have a domain. */
+/** Whether a Node offers fewer devices than before, through DRA or a device plugin. A device plugin's resource names contain a domain. */
 const lacksDevicesOf = (known: Template, seen: Template): boolean =>
   seen.room.devices.length < known.room.devices.length ||
   Object.entries(known.allocatable).some(([name, had = 0]) => name.includes("/") && (seen.allocatable[name] ?? 0) < had);
@@ -216,8 +224,9 @@ const lacksDevicesOf = (known: Template, seen: Template): boolean =>
 export const steadyMs = 5 * 60_000;
 
 /**
- * Whether a Node is seen before all that it had has come back. Plugins offer their devices after it is Ready, and the watch may not show
- * the labels and taints yet that a wake has just restored. A loss that lasts is learned while the machine serves.
+ * Whether a Node was observed too early after a boot, before all its devices, labels and taints were back. Plugins offer their devices
+ * after the Node is Ready, and the watch may not yet show the labels and taints that a wake has just restored. A permanent loss is learned
+ * later, while the machine serves.
  */
 export function isSeenEarly({ lately, template: known }: Learned, seen: Template | undefined, now: number): boolean {
   if (!known || !seen) return false;
@@ -239,26 +248,29 @@ function withGpuPods({ labels: { [noGpuPods]: _, ...labels }, taints, ...rest }:
   return { ...rest, labels, taints: taints.filter(({ key }) => key !== noGpuPods) };
 }
 
-/** The change that remembers a template; none if it is known. */
+/** The update of `Learned` that stores a template; empty if that template is already stored. */
 export function withTemplate({ template: known }: Learned, seen: Template | undefined, at: number): Partial<Learned> {
-  // A faulty GPU may be replaced while the machine sleeps, so what it offers without that fault is remembered.
+  // A faulty GPU may be replaced while the machine sleeps, so store what the machine offers without that fault.
   if (known && keepsGpuPodsOffForUs(seen)) return {};
   const template = seen && keepsGpuPodsOffForUs(seen) ? withGpuPods(seen) : seen;
   if (!template || (known && isSameJson(lasting(known), lasting(template)))) return {};
   return known && isAlike(known, template) ? { template } : { template, templateAt: at };
 }
 
-/** The change that keeps a machine awake; none if it is kept for longer already. */
+/** The update of `Learned` that keeps a machine awake; empty if the machine is already kept awake for longer. */
 export const withKeptAwake = (now: Learned, keptAwake: Until): Partial<Learned> =>
   keptAwake.until > (now.keptAwake?.until ?? 0) ? { keptAwake } : {};
 
-/** What the present sleep has saved so far, against the machine's own idle draw. `undefined` if that draw is unknown. */
+/** The watt-hours that the current sleep has saved so far, compared with the machine's idle draw. `undefined` if that draw is unknown. */
 export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | undefined, now: number): number | undefined =>
   idleWatts === undefined || !sleep?.off
     ? undefined
     : (Math.max(0, idleWatts - (standbyWatts ?? 0)) * Math.max(0, now - sleep.off.at)) / 3_600_000;
 
-/** Says that the machine was woken too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
+/**
+ * Returns a reason if the machine was woken too often within a day. Each start wears disks and power supplies, so the machine then stays
+ * awake for a day.
+ */
 export function wornBy({ lately = [] }: Learned, scale: Scale | undefined, now: number): string | undefined {
   const last = lately.at(-1);
   if (!last || now - last.at >= dayMs) return undefined;

@@ -36,7 +36,7 @@ export interface MachineRestrictions {
     machine: string,
     purpose?: { readonly isCorrection?: boolean | undefined; readonly isColdStart?: boolean | undefined },
   ): Promise<string | undefined>;
-  /** Ends a quarantine for a failed boot or check. Such a quarantine does not keep a corrected configuration from its machine. */
+  /** Ends a quarantine for a failed boot or check. Such a quarantine does not prevent applying a corrected configuration. */
   endCorrectableQuarantine(machine: string): Promise<void>;
   /** Ends the quarantine that this run has caused, and no other. */
   endQuarantineOf(machine: string, run: string): Promise<void>;
@@ -59,11 +59,11 @@ export interface MachineRestrictions {
   switchedOffBy(machine: string): Promise<{ readonly run: string; readonly function: string } | undefined>;
   /** Whether the machine is kept off because it may have the data of an etcd that a restore replaces. */
   hasOldEtcd(machine: string): Promise<boolean>;
-  /** Keeps the machine off for that reason. `undefined` ends it. */
+  /** Keeps the machine off because it may have old etcd data. Pass `undefined` to end the restriction. */
   setOldEtcd(machine: string, oldEtcd: LedgerEntry["oldEtcd"]): Promise<void>;
-  /** The run that cut the machine's mains to revive its BMC, if the BMC has not been seen to answer since. */
+  /** The run that turned off the machine's outlets to revive its BMC, if the BMC has not responded since. */
   failedRevivalOf(machine: string): Promise<{ readonly run: string } | undefined>;
-  /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
+  /** Records that this run turned off the outlets of a machine whose BMC was unresponsive. Pass `undefined` when the BMC responds again. */
   setRevival(machine: string, run: string | undefined): Promise<void>;
   /** The run that has asked the machine's BMC to restart within the last hour, or may have. */
   recentBmcRestart(machine: string): Promise<string | undefined>;
@@ -165,7 +165,7 @@ export function createRestrictions(options: {
     },
     async switchedOffBy(machine) {
       const [entry, off] = await Promise.all([ledger.of(machine), offSince(store, machine)]);
-      // The caller has just found it off, and the watcher may not have read that yet.
+      // The caller has just found the machine off, and the power controller may not have recorded that yet.
       return switchedOffBy(entry, off?.at ?? now());
     },
   };
@@ -173,7 +173,7 @@ export function createRestrictions(options: {
 
 /** Trust as it was set, and as it applies now. */
 export interface TrustNow {
-  /** By an operator for the machine, else by an operator for its pool, else in the configuration. */
+  /** The trust that an operator set for the machine, or else for its pool, or else the trust in the configuration. */
   readonly set: Trust;
   /** `auto` counts as `ask` without a valid drill. */
   readonly inForce: Trust;

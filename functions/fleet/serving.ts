@@ -4,8 +4,9 @@ import { flashOf } from "../firmware/rules/flash.ts";
 import { leaseTimers } from "./leases.ts";
 
 /**
- * Returns a test of whether a machine is known to be in service, with nobody working on it. Its devices can then be read less often. Only
- * a renewal that this instance has just seen counts, so the test fails without a cluster, and while the API is down or its watch stalls.
+ * Returns a test of whether a machine is known to be in service, with nobody working on it. Its devices can then be read less often. Only a
+ * lease renewal that this Lightsout instance has just seen counts, so the test is false without a cluster, and while the API is down or the
+ * watch is stalled.
  */
 export async function readServing(runtime: Pick<RuntimeContext, "clock" | "picture">): Promise<(machine: string) => boolean> {
   const { clock, picture } = runtime;

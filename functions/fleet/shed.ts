@@ -2,13 +2,13 @@ import { createLedger, type EventStore, endShed, offSince, setShed, switchedOffB
 import { coldStartObstacle } from "../ups/rules/battery.ts";
 import { type Supply, upsSeen } from "./supplies.ts";
 
-/** Which machines are shed: off because of a battery, and to be switched on when mains is back. */
+/** Tracks the machines that are shed: shut down to save battery, and to be powered on when utility power is back. */
 export interface Shed {
   /** Records that the machine is shed, unless it is meant to be off anyway. With `offBy`, it stays off for that person instead. */
   begin(order: { readonly machine: string; readonly reason: string; readonly offBy?: string | undefined }): Promise<void>;
   /** Restores the desired power that the machine had before it was shed. */
   end(machine: string): Promise<void>;
-  /** Whether a run switched the machine off, and lost it to another run before it could switch it on again. */
+  /** Whether a run powered the machine off, and was superseded by another run before it could power the machine on again. */
   wasLeftOff(machine: string): Promise<boolean>;
   /** Why its UPS does not allow a cold start of the machine; `undefined` if it does. */
   whyNoColdStart(machine: string, supplies: readonly Supply[]): Promise<string | undefined>;

@@ -28,23 +28,23 @@ export interface MachineFacts extends Pick<Symptoms, "baseline" | "repairs" | "h
   readonly entry: LedgerEntry;
   /** The last reading, corrected by `latestPower`. */
   readonly power: PowerSeen | undefined;
-  /** What was found out just now, or what a person attests. It counts before `power`. */
+  /** A power state that was just read, or that an operator attests. It takes priority over `power`. */
   readonly asked: MachineStatus["power"] | undefined;
   readonly cluster: "answers" | "silent" | "none";
   readonly node: NodeView | undefined;
   readonly load: NodeLoad | undefined;
-  /** Only an open one. */
+  /** The machine's incident, if it is open. */
   readonly incident: Incident | undefined;
   readonly hold: Pick<Hold, "by" | "reason"> | undefined;
-  /** The open run that waits for a person, or else one that can act. */
+  /** The open run that waits for an operator, or else an open run whose function can act. */
   readonly run: RunSummary | undefined;
-  /** What the scaler makes of the runs that switch it and of its planned wake; absent if it has neither. */
+  /** The machine's state for scaling; absent unless a run is changing its power or a wake is planned. */
   readonly phase: MachineState | undefined;
   readonly left: readonly Mark[];
   readonly gpus: MachineGpus | undefined;
-  /** What is remembered of its troubles. */
+  /** The stored record of the machine's health problems. */
   readonly health?: HealthRecord | undefined;
-  /** Set while everything is frozen, or its trust is `observe`. */
+  /** Set during a freeze, or while the machine's trust is `observe`. */
   readonly restraint?: "frozen" | "observed" | undefined;
 }
 
@@ -59,14 +59,14 @@ export function statusOf(facts: MachineFacts): MachineStatus {
   return diagnosis ? { ...status, diagnosis } : status;
 }
 
-/** Whether nobody has ordered it off, and it does not sleep. */
+/** Whether the machine is expected to serve: it is neither meant to be off nor asleep. */
 export const shouldServe = (facts: MachineFacts): boolean => facts.entry.want !== "off" && !sleeps(facts);
 
-/** Whether its run is a recovery that waits for nobody's answer. */
+/** Whether the machine's run is a recovery that is not waiting for an operator. */
 export const isRecovering = ({ run }: MachineFacts): boolean =>
   run !== undefined && isRecovery(builtinTypeOf(run.event)) && !waitsForPerson(run);
 
-/** What the rules of diagnoses see of a machine. */
+/** The facts about a machine that the diagnosis rules use. */
 export function symptomsOf(facts: MachineFacts): Symptoms {
   const { cluster, hasTalos, health, machine, node, now, repairs } = facts;
   const power = powerOf(facts);
@@ -94,7 +94,9 @@ type Rule = (facts: MachineFacts, seen: Pick<MachineStatus, "node" | "power">) =
 const sleeps = ({ entry, phase }: MachineFacts): boolean => entry.asleep === true || phase === "asleep";
 const isOrderedOff = ({ entry }: MachineFacts): boolean => entry.want === "off" && !entry.asleep;
 
-/** An incident is closed a moment after its Node is back. */
+/**
+ * An incident is closed a moment after the Node is back, so a Node that became Ready after the incident opened no longer counts as lost.
+ */
 const isLost: Rule = ({ entry, incident, node }, seen) =>
   incident !== undefined && entry.want !== "off" && !(seen.node === "ready" && Date.parse(node?.readySince ?? "") > incident.openedAt);
 
@@ -129,12 +131,15 @@ const ranked = statusStates.map((state) => ({ state, holds: rules[state] }));
 
 function powerOf({ asked, entry, power }: MachineFacts): MachineStatus["power"] {
   if (asked) return asked;
-  // Silence is all that some machines can show for a shutdown that was asked of them.
+  // Some machines can confirm a shutdown only by no longer responding. Such an unproven reading counts only if the machine is meant to be
+  // off.
   if (!power?.state || power.silent || (power.unproven && entry.want !== "off")) return "unknown";
   return power.state;
 }
 
-/** Kubernetes calls a Node Ready for about a minute after its power has gone. One that stays Ready for longer does report. */
+/**
+ * Kubernetes shows a Node as Ready for about a minute after it loses power. If a Node stays Ready longer than this, its kubelet is running.
+ */
 export const noticedMs = 2 * 60_000;
 
 const nodeStates = { true: "ready", false: "not-ready", unknown: "silent", missing: "unreported" } as const;
@@ -145,24 +150,27 @@ function nodeOf({ cluster, node, now, power: last }: MachineFacts, power: Machin
   return hasJustGoneOff && node.ready === "true" ? "silent" : nodeStates[node.ready];
 }
 
-/** The first open fault of its GPUs that needs a repair. */
+/** The machine's first open GPU fault that needs a repair. */
 export const gpuFaultOf = ({ gpus }: MachineFacts): GpuFault | undefined =>
   gpus && openFaults(gpus).find((fault) => needsRepair(judgeFault(fault)));
 
-/** How many GPUs it should offer. */
+/** How many GPUs the machine should offer. */
 export const expectedGpus = ({ machine, node }: MachineFacts): number => Math.max(machine.gpus, node?.gpus.capacity ?? 0);
 
-/** A Node that hands its GPUs out as devices does not count them among its resources. */
+/** Whether the Node offers its GPUs as DRA devices. Such a Node does not list them among its resources. */
 export const hasGpuDevices = ({ gpus, load }: MachineFacts): boolean => Boolean(load?.template.room.devices.length || gpus?.byDra);
 
-/** How many GPUs its Node does not offer. */
+/** How many of the expected GPUs the machine's Node does not offer. */
 export const missingGpus = (facts: MachineFacts): number =>
   hasGpuDevices(facts) ? 0 : Math.max(0, expectedGpus(facts) - (facts.node?.gpus.allocatable ?? 0));
 
 /** Something that a run left on a machine, with the command that undoes it. */
 export type Mark = Pick<Obligation, "kind" | "undo"> & { readonly run: string };
 
-/** What runs left on a machine that no run has claimed. Empty for a machine that is meant to be off, because it may keep these marks. */
+/**
+ * The marks that earlier runs left on a machine. Empty while a run claims the machine, and for a machine that is meant to be off, which may
+ * keep its marks.
+ */
 export function marksLeft(node: NodeView | undefined, entry: LedgerEntry, holder: Claim | undefined, site: string): Mark[] {
   const { left, want } = entry;
   if (holder || want === "off") return [];

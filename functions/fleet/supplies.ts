@@ -22,7 +22,7 @@ export function upsSeen(supplies: readonly Supply[], { kv }: Pick<EventStore, "k
   return Promise.all(supplies.map(async ({ name }) => (await records.get(upsKey(name)))?.value ?? unread(name)));
 }
 
-/** The part of `upsSeen` that feeds a machine. */
+/** The entries of the result of `upsSeen` for the UPSes that feed this machine. */
 export const feedsOf = (machine: string, supplies: readonly Supply[], seen: readonly UpsSeen[]): UpsSeen[] =>
   seen.filter((_, index) => supplies[index]?.feeds.has(machine));
 

@@ -13,7 +13,7 @@ export interface Trial {
   readonly bootId: string;
   /** Milliseconds since the epoch. */
   readonly startedAt: number;
-  /** A drift check was requested after its end. */
+  /** A drift check was requested after the trial ended. */
   readonly isCompared?: true;
 }
 
@@ -28,7 +28,10 @@ export interface Trials {
   of(machine: string): Promise<Trial | undefined>;
   /** `null` ends the trial. */
   set(machine: string, trial: Trial | null): Promise<void>;
-  /** What machines ran before a reboot into another configuration. It contains secrets, so it is kept only in this process's memory. */
+  /**
+   * The configuration that each machine ran before it rebooted into a new one. It contains secrets, so it is kept only in this process's
+   * memory.
+   */
   readonly previous: Map<string, string>;
 }
 

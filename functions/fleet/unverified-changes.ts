@@ -13,7 +13,10 @@ const changeVerbs: readonly ActVerb[] = ["upgrade", "configure", "apply-config",
 
 const hasBegunChange = (entries: readonly Entry[]): boolean => lastAct(entries, (verb) => changeVerbs.includes(verb)) !== undefined;
 
-/** The last such change among these runs. One that has failed its own checks is quarantined, and a person decides about it. */
+/**
+ * The last change among these runs, if it is unverified. A change that failed its own checks does not count, because its machine is
+ * quarantined and an operator decides about it.
+ */
 export async function readUnverifiedChange(
   machine: string,
   ids: readonly string[],

@@ -20,8 +20,8 @@ import { supplyOf } from "../ups/rules/ups-status.ts";
 const isShutdown = ({ function: { on } }: ActIntent): boolean => on === batteryOffRequested;
 const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBackRequested;
 /**
- * Whether the act cuts the outlets of a machine that is already shut down. It is allowed even if mains is back, because without a BMC the
- * machine starts only when its outlets go off and on.
+ * Whether the action turns off the outlets of a machine that is already shut down. This is allowed even if utility power is back, because a
+ * machine without a BMC starts only when its outlets are turned off and on.
  */
 const endsShutdown = (intent: ActIntent): boolean => isShutdown(intent) && intent.observed.isDown === true;
 
@@ -41,7 +41,7 @@ export function batteryGuard(
 
   const ofOthers = async (intent: ActIntent): Promise<Answer> => {
     const { first, function: spec, machine, verb } = intent;
-    // Every act of such a run waits, because its restarts flash too.
+    // Every action of a firmware run waits, because its restarts can write firmware too.
     const leadsToFlash = spec.acts.some(changesFirmware);
     if (!leadsToFlash && !switchesOn(verb) && !(first && spec.acts.includes("power-on")))
       return allow("this action does not power on a machine");
@@ -73,17 +73,17 @@ export function batteryGuard(
       if (isShutdown(intent) && intent.observed.is === "done") return allow("it is already off");
       const stored = await byStore(intent);
       if (stored.says !== "allow" || endsShutdown(intent) || !(isShutdown(intent) || isReturn(intent))) return stored;
-      // After a restart, the store may say what was true hours ago.
+      // Read the UPS itself, because after a restart of Lightsout the stored state may be hours old.
       const hasMains = (await Promise.all(feeding(intent.machine).map(({ now }) => now()))).includes("mains");
       return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "utility power is back" : "its UPS does not report utility power");
     },
   };
 }
 
-/** The guards that judge a shutdown for a battery. What the others protect is lost anyway when the battery is empty. */
+/** The guards that judge a shutdown to save battery. What the other guards protect is lost anyway when the battery is empty. */
 const judgeShedding = ["freeze", "hold", "trust", "self-protection", "identity", "firmware"];
 
-/** Makes a guard treat `ups` in the configuration as a person's order: it asks nobody, and most guards do not judge the shutdown. */
+/** Makes a guard treat `ups` in the configuration as an operator's command: no approval is needed, and most guards skip the shutdown. */
 export function obeyingBattery(guard: BuiltinGuard): BuiltinGuard {
   const adapt =
     (judge: Guard["check"]): Guard["check"] =>
@@ -92,7 +92,7 @@ export function obeyingBattery(guard: BuiltinGuard): BuiltinGuard {
       if (isShedding(intent) && !judgeShedding.includes(guard.name)) return allow("skipped for a shutdown on battery");
       const answer = await judge(intent);
       if (answer.says === "ask") return allow(`${answer.reason}; allowed by the ups configuration`);
-      // The run goes on as soon as the hold is released.
+      // Wait instead of refusing, so that the run continues as soon as the hold is released.
       return guard.name === "hold" && answer.says === "refuse" ? wait(answer.reason) : answer;
     };
   return withAdaptedChecks(guard, adapt);

@@ -19,8 +19,9 @@ const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>
   own === "added" && restarts > 0 ? `${run}/${restarts}` : run;
 
 /**
- * Whether the act only checks the budget. A lost machine may come back after its cordon, so recoveries and repairs reserve later. Other
- * runs reserve first: otherwise a request for every machine would drain them all, and restart a few.
+ * Whether the action only checks the budget, without reserving. A lost machine may come back after its cordon, so recoveries and repairs
+ * reserve later. Other runs reserve at the cordon, because otherwise a request for every machine would drain them all and then restart only
+ * a few.
  */
 const onlyChecks = ({ function: { limit, own }, restarts = 0, verb }: ActIntent): boolean =>
   (verb === "cordon" && limit !== undefined && !own) || (restarts > 0 && own === "added" && !isRestart(verb));
@@ -34,7 +35,9 @@ function mayHaveRestarted(entries: readonly Entry[]): boolean {
 
 const freeAgainOf = ({ counted, rates }: Budget, used: readonly Use[], now: number) => freeAgain(rates, counted?.(used) ?? used, now);
 
-/** A function with a limit waits for it. Any other request is refused, because it would be out of date hours later. */
+/**
+ * A function with a `limit` waits until the budget is available. Any other request is refused, because it would be out of date hours later.
+ */
 const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function.limit ? wait(reason) : held(intent, reason));
 
 /** Names the option that would replace this budget, if there is one. */
@@ -58,7 +61,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!usesBudget(intent)) return allow("it uses no budget");
     return (await spent(intent)) ?? allow("within budget");
   };
-  /** Names the budget that is free again last; `undefined` if none is used up. */
+  /** Holds the action back because of the used-up budget that becomes available last; `undefined` if no budget is used up. */
   const spent = async (intent: ActIntent): Promise<Answer | undefined> => {
     const all = budgetsFor(intent);
     const used = await Promise.all(all.map(({ key }) => reservations.uses(key)));
@@ -71,7 +74,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!last) return undefined;
     const { budget, free } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    // A list judges machines that have not failed.
+    // A machine listing judges machines that have not failed, so it offers no command.
     const sooner = isPreflight(intent) ? "" : `. To do it now: ${orderInstead(builtinTypeOf(intent.function.on), intent.machine)}`;
     const again = `available again at ${new Date(free.at).toISOString()}`;
     return holdBack(
@@ -93,7 +96,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
       return !budget || (await reservations.uses(budget.key)).some((use) => use.run === useOf(intent));
     },
     giveBack: (intent) => giveBack(intent.machine, useOf(intent)),
-    // The machine came back before its power was cut, or the cut was refused.
+    // Release the reservation if the run restarted nothing: the machine came back first, or the power-off was refused.
     ended: async ({ machine, run }, entries) => (mayHaveRestarted(entries) ? undefined : giveBack(machine, run)),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.

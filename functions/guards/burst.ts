@@ -19,7 +19,7 @@ import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts
 
 /** The reservation key that records which recovery runs have begun. */
 const begun = "recoveries";
-/** How long before its incident a recovery may begin. A person may order it before the loss is detected, and clocks differ. */
+/** How long before its incident a recovery may begin. An operator may request it before the failure is detected, and clocks differ. */
 const beforeMs = 3_600_000;
 
 /** How the recovery of another machine of the same burst went. */
@@ -34,7 +34,10 @@ type RecoveryOutcome = { readonly lostTogether: boolean } & (
  */
 export function burstGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
-  /** A machine that cannot be cut waits for a person, and shows nothing about a power cycle. So it neither waits nor holds others back. */
+  /**
+   * A machine that cannot be forced off waits for an operator, and does not show whether a power cycle helps. So its recovery neither waits
+   * nor holds others back.
+   */
   cannotBeCut: (machine: string) => boolean;
   reservations: Reservations;
   runs: Runs;
@@ -47,7 +50,7 @@ export function burstGuard(options: {
 
   const isNear = (one: number, other: number) => Math.abs(one - other) <= windowMs;
 
-  const became = async (
+  const recoveryOf = async (
     { machine: key, run }: Use,
     machine: string,
     lostAt: number,
@@ -59,13 +62,13 @@ export function burstGuard(options: {
     if (!other) return undefined;
     const summary = await runs.get(run, name);
     const lostTogether = isNear(other.openedAt, lostAt);
-    // A machine may have been lost long ago, have come back without its Node, and have been lost again with the others. Its incident is
-    // the old one, but its recovery starts when theirs do.
+    // A machine may have failed long ago, come back without its Node, and failed again with the others. It then still has the old incident,
+    // but its recovery starts at the same time as theirs.
     if (!summary || !(lostTogether || isNear(Date.parse(summary.startedAt), startedAt))) return undefined;
     const about = `${summary.key}, which failed at the same time,`;
     // While a person works on that machine, it does not show whether the others can come back.
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
-    // Nor does a machine that was found off, and stays off until a person answers.
+    // Neither does a machine that was found off, and stays off until an operator approves the power-on.
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
     if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
@@ -96,8 +99,9 @@ export function burstGuard(options: {
     const recent = uses.filter(({ at }) => at > lostAt - windowMs - beforeMs);
     if (recent.length === 0) return { answer: allow("no other machine is being recovered"), known };
     const startedAt = Date.parse((await runs.get(run, machine))?.startedAt ?? new Date(clock.now()).toISOString());
-    const all = (await Promise.all(recent.map((use) => became(use, machine, lostAt, startedAt)))).filter((one) => one !== undefined);
-    // After a freeze, unrelated recoveries start together. Their success says nothing about the machines that were lost with this one.
+    const all = (await Promise.all(recent.map((use) => recoveryOf(use, machine, lostAt, startedAt)))).filter((one) => one !== undefined);
+    // After a freeze, unrelated recoveries start together. Their success says nothing about this machine, so prefer the recoveries of
+    // machines that failed together with it.
     const together = all.filter(({ lostTogether }) => lostTogether);
     const others = together.length > 0 ? together : all;
     const first = others.find(({ is }) => is === "under-way") ?? others[0];

@@ -7,7 +7,10 @@ import { type AnswerOrQuestion, allow, type BuiltinGuard, withAdaptedChecks } fr
 /** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
 const replaced: readonly string[] = ["maintenance", "storm", "repeat", "burst", "quorum"];
 
-/** Adapts a guard for the recovery without quorum: it is skipped, or its question counts as answered by the approval for all machines. */
+/**
+ * Adapts a guard for a recovery while etcd has no quorum. The guard is either skipped, or its approval request counts as approved if the
+ * operator's approval for all control planes covers it.
+ */
 export function duringQuorumLoss(guard: BuiltinGuard, { childRuns }: Pick<Ports, "childRuns">): BuiltinGuard {
   const judgeWith = async (judge: Guard["check"], intent: ActIntent): Promise<AnswerOrQuestion> => {
     if (replaced.includes(guard.name)) return allow("replaced by the guard quorum-loss");

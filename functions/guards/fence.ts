@@ -5,7 +5,7 @@ import { whyMustStayOff } from "../probes/stays-off.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, refuse } from "../rules/verdict.ts";
 
-/** At the gate every guard must answer within a second. */
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;
 
 const concerns = ({ verb }: ActIntent): boolean => verb === "reset-controller";

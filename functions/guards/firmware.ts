@@ -26,27 +26,30 @@ import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
-/** These need the BMC anyway, so they wait for its reading. A BMC that flashes is often slow. */
+/** These actions need the BMC anyway, so they wait for its activity reading without a deadline. A BMC is often slow during a flash. */
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "reset", "reset-controller", "flash", "set-bios"];
-/** How long other acts wait for the reading: usually, on battery, and if the BMC was silent at its last poll. */
+/** How long other actions wait for the BMC's activity reading: normally, on battery, and if the BMC did not respond to its last poll. */
 const timeoutsMs = { usual: 30_000, battery: 5000, silent: 1000 };
-/** At the gate every guard must answer within a second. */
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 500;
 
 const confirmedIn = ({ data }: { readonly data?: unknown }): string | undefined =>
   (data as { interruptFlash?: string } | undefined)?.interruptFlash;
 
-/** A second image or new settings can disturb a flash too. */
+/** Whether the action can interrupt a flash. Uploading a second image or changing BIOS settings can do so too. */
 const interrupts = (verb: ActVerb): boolean => stopsOrRestarts(verb) || changesFirmware(verb);
 
-/** An upload, or the restart in which a BMC activates its new image. */
+/** Whether the action starts a flash: it uploads an image, or restarts a BMC to activate its new image. */
 const startsFlash = ({ function: { acts }, verb }: ActIntent): boolean =>
   verb === "flash" || (verb === "reset-controller" && acts.includes("flash"));
 
 const concerns = (intent: ActIntent): boolean =>
   intent.observed.is !== "done" && (interrupts(intent.verb) || (intent.first && preparesStop(intent)));
 
-/** Whether the act leads to a boot that no person has requested. A recovery counts even on request, because it promises only a restart. */
+/**
+ * Whether the action leads to a boot that no operator requested. A requested recovery counts too, because the operator expects only a
+ * restart from it, not a firmware update.
+ */
 const bootsUnasked = (intent: ActIntent): boolean =>
   intent.observed.is !== "done" &&
   (recovers(intent) || byOperator(intent) === undefined) &&
@@ -66,7 +69,7 @@ export function firmwareGuard(
   const nodeOf = (machine: string): Promise<NodeView | undefined> =>
     cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);
 
-  /** `undefined` if the BMC does not answer in time. The port records what it reads. */
+  /** Reads the BMC's activity, which the power port also records. Returns `undefined` if the BMC does not respond in time. */
   const read = async (intent: ActIntent): Promise<Activity | undefined> => {
     const { machine, verb } = intent;
     if (!inventory.machine(machine).bmc) return undefined;
@@ -84,19 +87,23 @@ export function firmwareGuard(
     return activity ? afterReading(record, activity, clock.now()) : record;
   };
 
-  /** Written before the request is sent, so that a crash cannot leave the boot unprotected. */
+  /**
+   * Records the boot that applies an update. This happens before the request is sent, so that a crash cannot leave the boot unprotected.
+   */
   const protectBoot = async ({ machine, run, step }: ActIntent, name: string): Promise<void> => {
     const bootId = (await nodeOf(machine))?.bootID;
     await flashes.startBoot(machine, { name, run, step, ...(bootId && { bootId }) });
   };
 
-  /** The gate records a flash even if its image is then held back, or rejected. */
+  /** Removes the record of a flash that never started. `atGate` records a flash even if the image is then held back or rejected. */
   const forgetUnsent = async (machine: string, run: string, entries: readonly Entry[]): Promise<void> => {
     const { running } = await flashes.of(machine);
     if (!hasActed(entries.filter((entry) => "step" in entry && entry.step === running?.name))) await flashes.finish(machine, run);
   };
 
-  /** Records what an update leaves behind. A flash that nobody has confirmed stays protected for the usual time from now. */
+  /**
+   * Records what an update run leaves behind. A flash whose end nobody has confirmed stays protected for the usual time, counted from now.
+   */
   const noteLeftovers = async (machine: string, run: string, entries: readonly Entry[]): Promise<void> => {
     const name = leftForNextBoot(entries);
     const bootId = name && (await nodeOf(machine))?.bootID;
@@ -123,7 +130,8 @@ export function firmwareGuard(
         const mayBeWriting = record.running !== undefined && record.staged === undefined;
         return askIfAbandoned(intent, record, mayBeWriting ? judge(intent, record) : allow(`"${record.abandoned.name}" is only staged`));
       }
-      // Lists read no device. The plan of a revival has just waited for the BMC, and in a recovery the guard `lost` has just read it.
+      // Use the stored record where a new reading is not needed. Machine listings read no device, the plan of a revival has just waited for
+      // the BMC, and in a recovery the guard `lost` has just read the BMC.
       const usesRecord =
         isPreflight(intent) || (planned && revives(intent)) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
       const record = await recordOf(machine, usesRecord ? undefined : await read(intent));

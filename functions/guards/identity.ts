@@ -36,7 +36,7 @@ const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgr
 
 const throughTalos: readonly ActVerb[] = ["etcd-remove-member", "os-reset"];
 
-/** More such acts, for a machine whose outlets show that it is off. */
+/** More actions that need no BMC if the machine has outlets, which can show that it is off. */
 const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service", "delete-node"];
 
 /**
@@ -45,7 +45,7 @@ const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-s
  */
 const buttons: readonly ActVerb[] = ["power-off", "force-off", "reset"];
 
-/** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
+/** Whether the action works without the BMC, which may have no power or may itself be the reason for the action. */
 function needsNoBmc(machine: Machine, intent: ActIntent): boolean {
   const { observed, verb } = intent;
   // Without a BMC, a rebuild identifies the machine through Talos before each of these acts.
@@ -56,7 +56,10 @@ function needsNoBmc(machine: Machine, intent: ActIntent): boolean {
   return machine.mains !== undefined && (verb.startsWith("mains-") || (switchesOff(verb) && observed.is === "done"));
 }
 
-/** Whether the act needs no answer of a silent BMC: it does not use the BMC, or a person has attested that the machine is off. */
+/**
+ * Whether the action may proceed although the BMC does not respond: it does not use the BMC, or an operator has attested that the machine
+ * is off.
+ */
 async function passesSilence(
   intent: ActIntent,
   hasOutlets: boolean,
@@ -64,15 +67,18 @@ async function passesSilence(
 ): Promise<boolean> {
   const { machine, planned, verb } = intent;
   if (hasOutlets && besideBmcWithOutlets.includes(verb)) return true;
-  // A plan has not revived the BMC, so it cannot ask it.
+  // When a revival is only planned, the BMC has not been revived yet and cannot respond.
   if (planned && revives(intent)) return true;
-  // A wake asks about `power-on` before it has given the BMC its mains back.
+  // A wake asks the guards about `power-on` before it has turned the outlets on, so the BMC has no power yet.
   if (hasOutlets && verb === "power-on" && (await power.of(machine).state()).state === "off") return true;
   if (isShedding(intent) && verb === "os-shutdown") return true;
   return besideBmc.includes(verb) || isNonDisruptive(intent) || (await attested(machine));
 }
 
-/** The identity that the BMC reports, or why it is silent. Silence is a value, because a list may meet thousands, and throwing is slow. */
+/**
+ * The identity that the BMC reports, or the error if it does not respond. The error is returned instead of thrown, because a machine
+ * listing may get thousands of them and throwing is slow.
+ */
 async function askBmc(power: Powers, machine: string): Promise<BmcIdentity | LightsoutError> {
   try {
     return await power.of(machine).identity();
@@ -94,11 +100,14 @@ export function identityGuard(options: {
   /** The identity that the machine's BMC reported when it last answered. */
   lastReported: (machine: string) => Promise<BmcIdentity | undefined>;
 }): BuiltinGuard {
-  /** Outlets are used when the BMC is silent. If the inventory has only a serial, that BMC's last answer ties the Node to it. */
+  /**
+   * Checks the identity without the BMC, as when outlets are used because the BMC does not respond. If the inventory has only a serial, the
+   * BMC's last response ties the Node to that serial.
+   */
   const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<AnswerOrQuestion> => {
     const last = node && machine.mains && machine.uuid === undefined ? await options.lastReported(machine.name) : undefined;
-    const then = last && judgeIdentity(machine, last, node);
-    return then?.says === "allow" ? allow(`${then.reason}, according to the BMC's last response`) : judgeNode(machine, node);
+    const verdict = last && judgeIdentity(machine, last, node);
+    return verdict?.says === "allow" ? allow(`${verdict.reason}, according to the BMC's last response`) : judgeNode(machine, node);
   };
   return {
     name: "identity",
@@ -107,18 +116,18 @@ export function identityGuard(options: {
       const machine = options.inventory.machine(intent.machine);
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
       if (twin !== undefined) return refuse(`${twin} has the same uuid in the inventory, so the two machines cannot be told apart`);
-      // A hung BMC reports no identity. Its driver checks it on the route of the restart.
-      const told = needsNoBmc(machine, intent) || restartsBmcOnRequest(intent) ? undefined : await askBmc(options.power, machine.name);
-      const isSilent = told instanceof LightsoutError;
-      if (isSilent && !(await passesSilence(intent, machine.mains !== undefined, options))) return verdictOfError("identity", told);
-      const bmc = isSilent ? undefined : told;
-      // Powering on, and a power cut that a person requests, must work while the cluster is down. Then the BMC and the inventory are
-      // enough.
+      // A hung BMC reports no identity. For a BMC restart, the driver checks the identity over the connection that sends the restart.
+      const reply = needsNoBmc(machine, intent) || restartsBmcOnRequest(intent) ? undefined : await askBmc(options.power, machine.name);
+      const isSilent = reply instanceof LightsoutError;
+      if (isSilent && !(await passesSilence(intent, machine.mains !== undefined, options))) return verdictOfError("identity", reply);
+      const bmc = isSilent ? undefined : reply;
+      // A power-on, and a forced power-off that an operator requests, must work while the cluster is down. In that case it is enough that
+      // the BMC and the inventory agree.
       const node = await options.node(intent.machine).catch((error: unknown) => {
         if (!disrupts(intent) || worksWithoutCluster(intent)) return undefined;
         throw error;
       });
-      // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.
+      // The restored Node of a sleeping machine has no report from a kubelet yet, so there is nothing to compare.
       const isBlank = node?.bootID === "" && node.systemUUID === "";
       const reported = isBlank ? undefined : node;
       const answer = settled(bmc ? judgeIdentity(machine, bmc, reported) : await withoutBmc(machine, reported), intent);
@@ -131,6 +140,9 @@ export function identityGuard(options: {
   };
 }
 
-/** Acts that do not interrupt the machine, such as powering it on, do not need the Node to be identified. A late return does. */
+/**
+ * Allows an action that does not interrupt the machine, such as a power-on, even if the Node cannot be matched to the machine. A late
+ * return still needs the match.
+ */
 const settled = (answer: AnswerOrQuestion, intent: ActIntent): AnswerOrQuestion =>
   answer.says === "ask" && !disrupts(intent) && !returnsLate(intent) ? allow(answer.reason) : answer;

@@ -18,8 +18,8 @@ import { lastFinding } from "../rules/journals.ts";
 import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
 /**
- * Why a recovery that nobody ordered must not begin: a person has ended the recovery of this loss. Another program may report the machine
- * again at any time.
+ * Why a recovery that no operator requested must not begin: an operator has stopped the recovery of this incident. The check is needed
+ * because another program may report the machine again at any time.
  */
 const endedBy = (loss: Incident | undefined, intent: Pick<ActIntent, "event" | "function" | "machine">): string | undefined =>
   loss?.ended && !isOrderedRecovery(intent)
@@ -29,10 +29,12 @@ const endedBy = (loss: Incident | undefined, intent: Pick<ActIntent, "event" | "
 const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
   observed.is === "done" && inventory.machine(machine).mains !== undefined;
 
-/** A probe that ended this recently is as fresh as the verdicts with which an act is sent. */
+/** The result of a probe is reused for this long. It is then no older than the guard verdicts with which any action is sent. */
 const freshMs = 5000;
 
-/** Returns a function that finds out whether a run has only just found its machine lost. Probing it again would take seconds. */
+/**
+ * Returns a function that gives the evidence with which a run has just found its machine unresponsive. Probing again would take seconds.
+ */
 export const createJustFound =
   (runs: Runs, store: EventStore, now: () => number) =>
   async ({ machine, run }: ActIntent): Promise<LossEvidence | undefined> => {
@@ -42,13 +44,16 @@ export const createJustFound =
     return found?.is === "lost" ? found : undefined;
   };
 
-/** The acts up to the first cut of a recovery that no person has requested. They wait for a machine that may be booting. */
+/**
+ * Whether the action is the cordon or the first power-off of a recovery that no operator requested. These actions wait while the machine
+ * may be booting.
+ */
 function leadsToCut(intent: ActIntent): boolean {
   const { hasCut, observed, verb } = intent;
   return recovers(intent) && !isOrderedRecovery(intent) && !hasCut && !observed.isNeedless && (verb === "cordon" || switchesOff(verb));
 }
 
-/** At the gate every guard must answer within a second. */
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;
 
 /**
@@ -92,7 +97,7 @@ export function lostGuard(
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
-      // A cut that would be sent always gets a probe of its own.
+      // Probe again before a power-off that would really be sent, unless it is the run's first action.
       const known = intent.first || intent.observed.is === "done" ? await justFound(intent) : undefined;
       const node = known && (await ports.cluster.node(intent.machine));
       const reported = known && !(open && isStale(node, loss)) ? findingOfNode(node, open) : undefined;
@@ -102,7 +107,7 @@ export function lostGuard(
       if (is === "returned") return { ...refuse(`${why}: there is nothing to recover`), ...(!intent.hasCut && { code: needlessCode }) };
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
-      // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.
+      // A forced power-off through the BMC waits until the BMC responds, unless the outlets show that the machine is off.
       if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
       const booting = await unlessBooting(intent);
       if (booting) return booting;

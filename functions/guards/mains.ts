@@ -24,7 +24,7 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
     if (tried && tried.run !== intent.run && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
     if (about.length === 0) return allow("a drill verified its outlets");
-    // A sleep is not urgent enough to ask a person.
+    // A sleep is not urgent enough for an approval request.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
     return askAbout(intent, about);
   };
@@ -34,9 +34,9 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
     async check(intent) {
       const { first, machine, observed, verb } = intent;
       const beginsCut = first && willCut(intent, ports.inventory.machine(machine));
-      // The question comes before the machine is drained and shut down.
+      // Ask for approval before the machine is drained and shut down.
       if (beginsCut && verb === "cordon") return judgeCut(intent, await outletIds(machine, ports));
-      // Lists ask about these acts for every machine, so no device is read.
+      // Machine listings ask about these actions for every machine, so do not read the plug or PDU.
       if (beginsCut && (verb === "force-off" || verb === "power-off")) return judgeCut(intent, {});
       if (!verb.startsWith("mains-") || observed.is === "done") return allow("this action does not change an outlet");
       if (verb === "mains-off") return judgeCut(intent, await outletIds(machine, ports));
@@ -46,7 +46,9 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
   };
 }
 
-/** Whether the run will switch the machine's outlets off. With Wake-on-LAN a shutdown needs no outlets, but a cut does. */
+/**
+ * Whether the run will turn the machine's outlets off. With Wake-on-LAN, only a forced power-off uses the outlets, and a shutdown does not.
+ */
 const willCut = (intent: ActIntent, machine: Machine): boolean =>
   intent.function.acts.includes("mains-off") &&
   (hasOnlyOutlets(machine) || (isCutByOutlets(machine) && (recovers(intent) || isHardOrder(intent))));

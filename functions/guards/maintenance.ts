@@ -13,17 +13,17 @@ import type { Ports } from "../define.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
 import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
-/** Most upgrades and reboots end within this time, so nobody is asked about them. */
+/** Most upgrades and reboots end within this time, so the guard waits this long before it asks for approval. */
 const askAfterMinutes = 15;
 /** How long Talos may drain and shut down before its Node stops being Ready. */
 const shutdownMs = 15 * 60_000;
-/** At the gate every guard must answer within a second. */
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;
 
 function concerns(intent: ActIntent): boolean {
   const { hasCut, observed, verb } = intent;
   const isRequested = byOperator(intent) !== undefined || (sleeps(intent) && !isPlanned(intent));
-  // A cut that has begun is completed, for example at a second outlet.
+  // A power-off that has begun is completed, for example at a second outlet.
   if (isRequested || observed.is === "done" || (verb === "mains-off" && (hasCut || observed.isDown))) return false;
   return stopsOrRestarts(verb) || verb === "service-restart" || preparesStop(intent);
 }
@@ -38,7 +38,10 @@ export function maintenanceGuard(
   { runs, runtime: { clock, store } }: GuardSources,
   nodeOf: (machine: string) => Promise<NodeView | undefined>,
 ): BuiltinGuard {
-  /** Whether this run has told Talos to go down, or an earlier one did so just before the Node stopped being Ready. */
+  /**
+   * Whether Lightsout caused Talos's cordon: this run took the machine down, or an earlier run did just before the Node stopped being
+   * Ready.
+   */
   const hasCausedCordon = async ({ machine, run }: ActIntent, { ready, readySince }: NodeView): Promise<boolean> => {
     const downAt = ready === "true" ? Number.NaN : Date.parse(readySince ?? "");
     const isNear = (at: number): boolean => at >= downAt - shutdownMs && at <= downAt + maxClockSkewMs;
@@ -61,7 +64,9 @@ export function maintenanceGuard(
     return marks.filter(({ kind }) => kind !== exempt);
   };
 
-  /** The pods of a machine that is off may move. Its recovery asks before it powers the machine on. */
+  /**
+   * Whether a recovery only cordons a machine that is off, so that its pods can move. The recovery asks for approval before the power-on.
+   */
   const onlyFreesPods = async (intent: ActIntent): Promise<boolean> => {
     if (!recovers(intent) || intent.verb !== "cordon") return false;
     const status = await answerOrReason(() => power.of(intent.machine).state());
@@ -84,7 +89,7 @@ export function maintenanceGuard(
         return wait(`${reason}. Lightsout asks for approval if this lasts for ${askAfterMinutes} minutes`);
       return { ...ask(`${reason}. A restart could interrupt that work`), about: marks.map(({ kind }) => kind) };
     },
-    /** Other guards and a slow BMC can delay the act by many seconds. */
+    /** Checks for new maintenance marks, because other guards and a slow BMC can delay the action by many seconds. */
     async atGate(intent) {
       if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance"))
         return allow("new maintenance marks do not affect this action");

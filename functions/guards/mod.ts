@@ -37,12 +37,12 @@ import { turnsGuard } from "./turns.ts";
 import { wattsGuard } from "./watts.ts";
 import { petGuard, selfProtectionGuard } from "./workloads.ts";
 
-/** After one guard has waited for an answer in vain, the other guards do not ask for this long. */
+/** After one guard's request to the cluster has timed out, the other guards get the same error for this long, without a request. */
 const silenceMs = 5000;
 
 /**
- * Several guards ask the cluster, one after the other. When the cluster is down, only the first guard waits for the timeout: a person who
- * cuts the power of a hung machine must not wait for each of them.
+ * Several guards query the cluster, one after the other. When the cluster is down, only the first guard waits for the timeout, so that an
+ * operator who forces a hung machine off does not have to wait for each guard.
  */
 function waitedForOnce<Answer>(ask: (machine: string) => Promise<Answer>, clock: Clock): (machine: string) => Promise<Answer> {
   let silent: { readonly at: number; readonly error: unknown } | undefined;
@@ -59,7 +59,10 @@ function waitedForOnce<Answer>(ask: (machine: string) => Promise<Answer>, clock:
   };
 }
 
-/** Fails at once, as the API would after its timeout, while the machine is a control plane that is recorded as silent without the API. */
+/**
+ * Throws at once if the machine is a control plane that is recorded as unresponsive during an API outage. A request to the API would fail
+ * in the same way, but only after its timeout.
+ */
 async function failIfApiIsDown(machine: string, { inventory }: Ports, { store }: GuardSources["runtime"]): Promise<void> {
   const outage = inventory.machine(machine).role === "control-plane" ? await apiOutageRecord.get(store) : undefined;
   if (outage?.members[machine]?.is !== "silent") return;
@@ -84,7 +87,7 @@ export function createGuards(
   const { settings, incidents, reservations, clock } = runtime;
   const now = () => clock.now();
   const askCluster = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
-  // Without an answer, each guard uses what was last seen, or makes the run wait.
+  // If the cluster does not respond, each guard uses the last observed state, or makes the run wait.
   const node = (machine: string) => failIfApiIsDown(machine, ports, runtime).then(() => askCluster(machine));
   const incident = (machine: string) => incidents.of(machine);
   const sources = { ...runtime, inventory: ports.inventory };
@@ -109,7 +112,7 @@ export function createGuards(
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
     lostGuard(ports, incident, createJustFound(runs, runtime.store, now)),
-    // After `lost`, whose reading of the BMC it uses.
+    // This guard comes after `lost`, because it reuses that guard's reading of the BMC.
     firmwareGuard(ports, runtime),
     fenceGuard(ports, runtime, node),
     maintenanceGuard(ports, options, node),
@@ -153,7 +156,8 @@ export function createGuards(
     }),
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
-    // Before `budget`: it asks silent machines for many seconds, and runs that only wait there must not hold a share of the budget.
+    // This guard comes before `budget`. It probes unresponsive machines for many seconds, and a run that only waits here must not hold a
+    // share of the budget.
     quorumLossGuard(ports, options),
     budgetGuard({ reservations, now, specs: runtime.specs }),
     burstGuard({
@@ -171,7 +175,7 @@ export function createGuards(
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ ...ports, ledger: runtime.ledger, node, reservations, runs, now }),
-    // It holds back only `power-on`, for which no run takes that slot.
+    // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ].map((guard) => duringQuorumLoss(guard, ports));
   if (ports.supplies.length === 0) return guards;

@@ -30,7 +30,10 @@ export function oldEtcdGuard(
   const { ledger, power } = options;
   const slot = createSlot("old-etcd", options);
 
-  /** `undefined` for a rebuild or an installation that starts such a machine. */
+  /**
+   * Judges the action by the machine's ledger entry. Returns `undefined` for a rebuild or an installation that starts a machine with old
+   * etcd data, which `alone` judges.
+   */
   const byLedger = async (intent: ActIntent): Promise<Answer | undefined> => {
     const { event, function: spec, machine, verb } = intent;
     const { oldEtcd } = await ledger.of(machine);
@@ -40,9 +43,9 @@ export function oldEtcdGuard(
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
     if (isEventOf(powerOnRequested, event) && isNameConfirmed(intent)) return allow("an operator confirmed that it may start");
     if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("this run does not power it on");
-    // `--confirm` lets only `power on` pass, and that does nothing for a machine that is on and hangs.
-    const first = spec.acts.some(switchesOff) ? `power it off if it is on (${cutCommand(machine)}), then ` : "";
-    const start = `${first}lightsout power on ${machine} --confirm ${machine}`;
+    // `--confirm` works only for `power on`, which does nothing if the machine is on and hangs. So suggest a power-off first.
+    const offFirst = spec.acts.some(switchesOff) ? `power it off if it is on (${cutCommand(machine)}), then ` : "";
+    const start = `${offFirst}lightsout power on ${machine} --confirm ${machine}`;
     return refuse(`${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: ${start}`);
   };
   const mayRun = async (name: string) => (await ledger.of(name)).oldEtcd !== undefined && (await power.of(name).state()).state !== "off";

@@ -35,7 +35,7 @@ import { allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
   ledger: Pick<Ledger, "of">;
-  /** What repairs have tried for the trouble that the machine has now. */
+  /** The repair attempts for the machine's current fault. */
   repairs?: (machine: string) => Promise<readonly Attempt[]>;
   functions: readonly FunctionSpec[];
   runs: Runs;
@@ -48,7 +48,7 @@ export function againGuard(options: {
     type === controlPlaneLost.type ||
     options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
   const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
-  /** The run of a power-on that has timed out, until its machine is back. The incident may have been opened only after that run. */
+  /** The power-on run that timed out, as long as its machine is not back. The incident may have been opened only after that run. */
   const failedStarts = async (machine: string): Promise<readonly RunSummary[]> => {
     const { event, partly, since = "", want } = await options.ledger.of(machine);
     if (want !== "on" || partly === undefined) return [];
@@ -57,7 +57,7 @@ export function againGuard(options: {
   };
   return {
     name: "again",
-    // An earlier power cycle stays a fact. The return of the machine ends the question through `overtakenBy`.
+    // An earlier power cycle cannot be undone. If the machine returns, `overtakenBy` ends the approval request.
     withdrawsQuestions: false,
     concerns: recovers,
     ...(options.restartedWithin && { restartedWithin: options.restartedWithin }),
@@ -65,18 +65,18 @@ export function againGuard(options: {
       const { machine, run, event } = intent;
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this action does not start a recovery");
-      const now = await options.incident(machine);
-      const open = now?.state === "open" ? now : undefined;
+      const latest = await options.incident(machine);
+      const open = latest?.state === "open" ? latest : undefined;
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
       if (ids.length === 0) return allow("it has no open incident");
-      const since = ids.length === 1 && now !== undefined && ids[0] === now.id ? now.openedAt - maxClockSkewMs : 0;
+      const since = ids.length === 1 && latest !== undefined && ids[0] === latest.id ? latest.openedAt - maxClockSkewMs : 0;
       const others = (await options.runs.since(since, machine)).filter((other) => {
         if (other.run === run) return false;
         return isRecovery(builtinTypeOf(other.event)) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
       });
       const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
-      // While such a change has the machine, no incident is opened for its silence.
+      // No incident is opened while an upgrade or a configuration change claims the machine, so search the older runs too.
       const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);
       const starts = await failedStarts(machine);
       const earlier = [...repairs, ...starts];
@@ -90,8 +90,8 @@ export function againGuard(options: {
         )
           continue;
         if (isOrderedRecovery(intent)) {
-          // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
-          // decision.
+          // Wait while the machine may still be booting. After that, a recovery that an operator requested after the earlier power change
+          // counts as approval.
           const until = at + milliseconds(bootTimeout(machine, options));
           if (options.now() < until)
             return wait(
@@ -112,7 +112,7 @@ export function againGuard(options: {
   };
 }
 
-/** The boot in which the run has cut the power; `null` if it has not. */
+/** The id of the boot that the run ended by powering the machine off; `null` if the run has not powered it off. */
 function bootEndedByCut(entries: readonly Entry[]): string | null {
   const cut = entries.findIndex((entry) => entry.is === "intent" && switchesOff(entry.verb));
   return cut < 0 ? null : bootIdIn(entries.slice(0, cut));

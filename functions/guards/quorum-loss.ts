@@ -26,24 +26,27 @@ import { hindranceOfActivity, withoutAddress } from "../recovery/rules/precondit
 import { restoresQuorum } from "../rules/acts.ts";
 import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
 
-/** At the gate every guard must answer within a second. */
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;
-/** Most upgrades and reboots end within this time, so nobody is asked about them. */
+/** Most upgrades and reboots end within this time, so the guard waits this long before it asks for approval. */
 const maintenanceMs = 15 * 60_000;
 
 /** A run has switched a control plane's power, or may have, and its Node has not been Ready in a new boot since. */
 interface Restart {
   readonly machine: string;
   readonly run: string;
-  /** Wall clock milliseconds: when it was switched, and until when it may boot. */
+  /** When the power state was changed, and until when the machine may still be booting. Both are wall clock milliseconds. */
   readonly at: number;
   readonly until: number;
 }
 
-/** Reasons to ask a person, each under a name that stays the same while its wording changes. */
+/** Reasons to ask for approval, each under a key that stays the same when the wording changes. */
 type Doubts = Record<string, string>;
 
-/** The act that begins the power cycle, even if it finds the machine off. A cut that has begun is completed. */
+/**
+ * Whether this action begins the power cycle, even if the machine is already off. A power-off that has begun is completed without another
+ * check.
+ */
 function concerns(intent: ActIntent): boolean {
   const { first, hasCut, observed, verb } = intent;
   if (!restoresQuorum(intent) || observed.isNeedless) return false;
@@ -75,7 +78,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
   const readRestarts = async ({ run }: ActIntent): Promise<Restart[]> =>
     (await Promise.all(controlPlanesOf(ports).map((name) => lastRestart(name, run)))).filter((one) => one !== undefined);
 
-  /** What the store and the BMC say against the power cycle. */
+  /** Finds a reason against the power cycle in the stored records or in the BMC's activity. */
   const objection = async (machine: string, own: Restart | undefined): Promise<Answer | undefined> => {
     if (own) return refuse(`run ${own.run} has already switched its power, and it has not served since. Check its console`);
     const incident = await incidents.of(machine);
@@ -94,11 +97,11 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     const objected = await objection(machine, own);
     if (objected?.says === "refuse") return objected;
     const isOff = !objected && (await ports.power.of(machine).state()).state === "off";
-    // Read last, because a BMC may be slow.
+    // Read etcd and the worker nodes last, so that a slow BMC cannot make these readings stale.
     const mayNeedWorkers = !objected && !Object.values(outage?.members ?? {}).some(({ is }) => is === "answering");
     const [seen, workers] = await Promise.all([askQuorum(ports, clock), mayNeedWorkers ? askWorkers(ports, clock) : noWorkers]);
     const needless = whyNeedless(machine, seen);
-    // The act finds the same at its next observation, and ends the run without a failure.
+    // Waiting is enough: the action finds the same at its next observation, and then ends the run without a failure.
     if (needless !== undefined) return wait(`${needless}, so Lightsout does not power-cycle it now`);
     if (objected) return objected;
     const member = seen.members.find((one) => one.machine === machine);
@@ -133,7 +136,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     return { ...ask(Object.values(doubts).filter(Boolean).join(". ")), about };
   };
 
-  const other = allow("this action does not restore etcd's quorum");
+  const exempt = allow("this action does not restore etcd's quorum");
   return {
     name: "quorum-loss",
     reserves: true,
@@ -141,12 +144,12 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     concerns,
     interrupts: (intent) =>
       concerns(intent) ? async (signal) => whyNeedless(intent.machine, await askQuorum(ports, signal)) !== undefined : undefined,
-    preview: async (intent) => (concerns(intent) ? judge(intent) : other),
+    preview: async (intent) => (concerns(intent) ? judge(intent) : exempt),
     has: async ({ run }) => (await reservations.uses(slotName)).some((use) => use.run === run),
     giveBack: ({ run }) => slot.giveBack(run),
     async check(intent) {
-      if (!concerns(intent)) return other;
-      // The slot lasts until a run's journal shows its power cycle. From then on, that keeps the others waiting.
+      if (!concerns(intent)) return exempt;
+      // A run holds the slot until its journal shows the power cycle. From then on, that journal entry keeps the other runs waiting.
       const [uses, restarts] = await Promise.all([reservations.uses(slotName), readRestarts(intent)]);
       for (const { run } of uses) if (restarts.some((restart) => restart.run === run)) await slot.giveBack(run);
       const holder = await slot.take(intent.run);
@@ -156,13 +159,13 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
         answer = await judge(intent);
         return answer;
       } finally {
-        // A run that asks keeps the slot, so that there is one question at a time.
+        // A run that asks for approval keeps the slot, so that only one approval request is open at a time.
         if (answer?.says !== "allow" && answer?.says !== "ask") await slot.giveBack(intent.run);
       }
     },
-    /** The BMC's login may have taken many seconds. A machine that runs answers at once. */
+    /** Checks the etcd members again, because logging in to the BMC may have taken many seconds. A running machine responds at once. */
     async atGate(intent) {
-      if (!concerns(intent)) return other;
+      if (!concerns(intent)) return exempt;
       const members = await Promise.all(controlPlanesOf(ports).map((name) => askMember(name, ports, clock, gateMs)));
       const needless = whyNeedless(intent.machine, { members, apiAnswers: false });
       return needless === undefined ? allow("it is still silent") : wait(needless);

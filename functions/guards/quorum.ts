@@ -61,7 +61,7 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
 
   return {
     name: "quorum",
-    // It asks because etcd is not configured. A reload that changes this judges the action again.
+    // This guard asks for approval only if no access to etcd is configured. After a reload that changes this, the action is judged again.
     withdrawsQuestions: false,
     reserves: true,
     concerns: (intent) => mayStopWork(intent) || intent.verb === "bootstrap",
@@ -77,8 +77,8 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
         return allow(`its etcd member is down and all others are healthy, so it does not wait for run ${holder}`);
       const busy = await oneAtATime(holder);
       if (busy) return busy;
-      // A run that may not act gives the slot back, because the recovery of the machine that it waits for may need the slot. At this point
-      // the run has nothing in progress.
+      // A run that may not act releases the slot, because it may be waiting for another control plane whose recovery needs the slot. At
+      // this point the run has no action in progress.
       const releaseSlot = () => slot.giveBack(intent.run);
       const answer = await judged(intent).catch(async (error: unknown) => {
         await releaseSlot();
@@ -90,7 +90,8 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
   };
 
   /**
-   * Answers `wait` while another run holds the slot. If that run waits for a person, which may take long, the answer says how to end that.
+   * Answers `wait` while another run holds the slot. If that run is waiting for an operator, which may take long, the reason says how to
+   * review or cancel it.
    */
   async function oneAtATime(holder: string | undefined): Promise<Answer | undefined> {
     if (holder === undefined) return undefined;
@@ -122,7 +123,7 @@ async function recoversDeadMember(intent: ActIntent, options: QuorumOptions): Pr
  * control plane back.
  */
 function hardPowerHint(intent: ActIntent): string {
-  // In a list of machines nobody has asked for a power-off, so the command would read as advice for fixing etcd.
+  // In a machine listing, nobody has requested a power-off, so the command would read as advice for fixing etcd.
   if (isPreflight(intent)) return "";
   const { event, machine } = intent;
   const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[
@@ -131,7 +132,7 @@ function hardPowerHint(intent: ActIntent): string {
   return command === undefined ? "" : `. To force it off anyway: lightsout ${command} ${machine} --hard --confirm ${machine}`;
 }
 
-/** Answers a person who wants to cut the power of one control plane while another run holds the slot. */
+/** Judges an operator's request to force a control plane off while another run holds the slot. */
 function answerWhileTaken(holder: string, intent: ActIntent): Answer {
   const why = `run ${holder} is working on a control plane`;
   if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the machine's name, although ${why}`);
@@ -144,11 +145,12 @@ function answerWhileTaken(holder: string, intent: ActIntent): Answer {
  */
 async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Answer | undefined> {
   const { inventory, node } = options;
-  // This includes the out-of-service taint: the machine is already off, and the act itself proves that.
+  // This includes the out-of-service taint, whose action itself verifies that the machine is already off.
   if (!mayStopWork(intent)) return allow("this action does not stop an etcd member");
   const { role } = inventory.machine(intent.machine);
   if (role === "control-plane") {
-    // Such a correction takes no slot: the run that has it may be waiting for the majority that this member restores.
+    // A confirmed correction of a member that failed to start takes no slot. The run that holds the slot may be waiting for the majority
+    // that this member restores.
     const isDown =
       isConfirmedCorrection(intent) &&
       (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(onDeviceFailure(false)));
@@ -167,8 +169,8 @@ async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Ans
 }
 
 /**
- * Judges etcd as the other control planes report it. The only control plane is asked itself: nobody else can tell that it is the only
- * member.
+ * Judges etcd as the other control planes report it. If the machine is the only control plane, it is queried itself, because no other
+ * machine can confirm that it is the only member.
  */
 async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<Answer> {
   const { machine } = intent;
@@ -178,7 +180,7 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
   const consent = isNameConfirmed(intent);
-  // Two control planes could otherwise never be changed.
+  // Without this exception, a cluster with two control planes could never be upgraded or reconfigured.
   const ofTwo = consent && others.length === 1 && traitsOf(intent.function).mayRestartOneOfTwo;
   const { safe, why } = judgeQuorum(picture, self, { consent, ofTwo });
   return safe ? allow(why) : wait(why);

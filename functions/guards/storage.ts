@@ -34,10 +34,10 @@ export function storageGuard(options: {
   };
 
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);
-  // A list shows this for each machine.
+  // Cached, because a machine listing shows the storage's health for each machine.
   const shown = cached(clock, () => storage.health());
 
-  /** The run's own drain may be why the storage is not healthy. So only Nodes count that have gone away since the run began. */
+  /** The run's own drain may be why the storage is unhealthy, so count only other Nodes that have gone down since the run began. */
   const afterDrain = async ({ machine, run }: ActIntent, why: string): Promise<AnswerOrQuestion> => {
     const began = Date.parse((await options.runs.get(run))?.startedAt ?? "");
     const gone = (await options.nodes())
@@ -59,22 +59,22 @@ export function storageGuard(options: {
       const { healthy, why } = await shown();
       return healthy ? allow(why) : unhealthy(intent.machine, why);
     },
-    // If the quorum guard then makes the run wait, the recovery that it waits for may need the slot.
+    // Always release the slot if a later guard objects: the quorum guard may make the run wait for a recovery that needs this slot.
     has: async () => false,
     giveBack: ({ run }) => slot.giveBack(run),
     async check(intent) {
       const exempt = await isExempt(intent);
       if (exempt !== undefined) return allow(exempt);
-      const first = await storage.health();
-      if (first.none) return allow(first.why);
+      const health = await storage.health();
+      if (health.none) return allow(health.why);
       const holder = await slot.take(intent.run);
       if (holder !== undefined)
         return wait(`run ${holder} is taking another machine down, and storage tolerates only one at a time`, holder);
-      if (!intent.first) return first.healthy ? allow(first.why) : afterDrain(intent, first.why);
-      // Another run may have taken a machine down, and ended, since the storage was asked.
+      if (!intent.first) return health.healthy ? allow(health.why) : afterDrain(intent, health.why);
+      // Check again, because another run may have taken a machine down and ended since the first check.
       const { healthy, why } = await storage.health();
       if (healthy) return allow(why);
-      // It keeps the slot only while it works.
+      // A run that has to wait does not keep the slot.
       await slot.giveBack(intent.run);
       return unhealthy(intent.machine, why);
     },

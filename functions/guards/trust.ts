@@ -11,14 +11,14 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
     withdrawsQuestions: true,
     async check(intent) {
       const { machine } = intent;
-      const { set, inForce, why: less } = await trustNow(machine, options.settings, options.inventory, options.lapsed);
+      const { set, inForce, why: whyLower } = await trustNow(machine, options.settings, options.inventory, options.lapsed);
       if (inForce === "observe") {
         return {
           says: "observe",
           reason: `trust is observe, so no action is taken. To get approval requests instead: lightsout trust ${machine} ask`,
         };
       }
-      const why = less === undefined ? `trust is ${set}` : `trust is ${set}, but ${less}`;
+      const why = whyLower === undefined ? `trust is ${set}` : `trust is ${set}, but ${whyLower}`;
       if (inForce === "auto") return allow(why);
       const person = byOperator(intent);
       if (person !== undefined) return allow(`${why}, and ${person} requested it`);

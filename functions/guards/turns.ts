@@ -33,7 +33,7 @@ interface Turn extends Use {
   readonly bootId?: string;
 }
 
-/** An allowed act is in the journal by then. */
+/** An allowed action appears in the run's journal within this time. */
 const freshMs = 60_000;
 /** Longer than a drain. A run that is idle for so long before or after its restart waits for something else. */
 const idleMs = 15 * 60_000;
@@ -83,7 +83,7 @@ export function turnsGuard(
     }
     return await isBooting(turn, entries);
   };
-  /** The turns that are over. They are looked for only if there is no room. */
+  /** The ids of the turns that have ended. The journals are read only if all turns are taken. */
   const endedAmong = async (turns: readonly Turn[], limit: number): Promise<ReadonlySet<string>> => {
     const ended = new Set<string>();
     for (const turn of turns.length < limit ? [] : turns) if (!(await isUnderWay(turn))) ended.add(idOf(turn));
@@ -134,7 +134,7 @@ export function turnsGuard(
   };
 }
 
-/** A turn that was renewed after it was found to be over is another one. */
+/** The id includes the time, so a turn that was renewed after it was found to have ended counts as a new turn. */
 const idOf = ({ at, run }: Turn): string => `${run} ${at}`;
 
 function judge(active: readonly Turn[], { run }: ActIntent, limit: number): Answer {

@@ -18,9 +18,9 @@ const yesCountsMs = 30 * 60_000;
 const missing = "Lightsout cannot query etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
 /**
- * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is
- * asked if too many of the others are known to be down. An approval is valid for half an hour, or until another control plane goes, returns
- * or restarts.
+ * Asks an operator whether etcd keeps quorum without a control plane, because a Ready Node does not prove that its member is healthy. The
+ * run waits instead if too many other control planes are known to be down. An approval is valid for half an hour, or until another control
+ * plane goes down, returns or restarts.
  */
 export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<AnswerOrQuestion> {
   const { machine } = intent;
@@ -31,7 +31,7 @@ export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneS
   const states = listed(others.map(({ says }) => says)) || "there is no other";
   if (left * 2 <= all.length) return wait(`without ${machine}, ${left} of ${all.length} control planes are left (${states}). ${missing}`);
   const facts = renewed(others.map(({ changes, says }) => `${says} ${changes}`.trim()).join(", "), intent, sources.now());
-  // The runtime would allow an approved question too, but by then the guard has given its slot back.
+  // The runtime would also allow an approved action, but only after the quorum guard has released its slot. So allow the action here.
   if (agreedAt(facts, intent) !== undefined) return allow(`an operator confirmed that etcd keeps quorum without ${machine}`);
   const check = `Approve only if etcd keeps quorum without ${machine} (etcdctl endpoint health --cluster)`;
   return { ...ask(`${missing}. ${states}. ${check}`), about: [facts] };
@@ -47,7 +47,9 @@ function renewed(facts: string, intent: ActIntent, now: number): string {
   }
 }
 
-/** What is known of a control plane. `changes` differs after it was away, was restarted, or an order on it was not finished. */
+/**
+ * The known state of a control plane. `changes` gets a new value when the machine was down, was restarted, or has an unfinished command.
+ */
 async function stateOf(name: string, { ledger, node, power }: ControlPlaneSources) {
   const readPower = async () => (await power.of(name).state(AbortSignal.timeout(5000))).state;
   const [found, state, { anew, cut, event, partly, want }] = await Promise.all([

@@ -20,17 +20,17 @@ import { isPreflight, wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
 import { createWattsTally, peakWatts, type WattsLimits } from "../rules/watts.ts";
 
-/** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
+/** A machine's reserved part of the power cap. A machine with a share counts as on, regardless of its last observed power state. */
 interface Share {
   readonly machine: string;
   readonly run: string;
-  /** It was switched off in order to come on again. */
+  /** The machine was powered off by a run that will power it on again. */
   readonly returns?: true;
 }
 
 /** All shares are in one record, so that one compare-and-set covers both limits. */
 const key = "watts-shares.now";
-/** After this time every worker's picture shows that a machine is on, even if a notification was lost. */
+/** After this time, the fleet picture of every Lightsout instance shows that a machine is on, even if a notification was lost. */
 const knownMs = 3_600_000;
 const askMs = 10_000;
 
@@ -55,7 +55,7 @@ export function wattsGuard(
   const stored = async () => (await records().get(key))?.value ?? [];
   const isInUse = async ({ machine, run }: Share) => (await claims.holder(machine))?.run === run;
 
-  /** The runs of one worker write in turn. Otherwise hundreds of them would make each other try again. */
+  /** Serializes the writes of this Lightsout instance. Otherwise hundreds of runs would conflict and force each other to retry. */
   const inTurn = oneAtATime();
   const change = (next: (shares: readonly Share[]) => readonly Share[] | undefined) =>
     inTurn(() => records().change(key, (shares = []) => next(shares)));
@@ -66,7 +66,7 @@ export function wattsGuard(
       return found && including(shares, { machine: found.machine, run: found.run });
     });
 
-  /** Returns a function that counts the shares and the machines that were not seen to be off, except for one machine. */
+  /** Returns a function that adds up the draw of the machines that have a share or were not seen to be off, leaving out `except`. */
   const readTallies = async (except?: string) => {
     const [seen, drawn] = await Promise.all([bucketCopy(picture, "seen"), picture.records<Watts>("capacity")]);
     return (shares: readonly Share[]) => {
@@ -82,7 +82,7 @@ export function wattsGuard(
     const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
     return { reserved: new Set(shares.map(({ machine }) => machine)), tally: (await readTallies(except))(shares) };
   };
-  /** A list asks about every machine, and must not count the fleet for each. */
+  /** Cached, because a machine listing asks about every machine and must not add up the whole fleet for each. */
   const readPreviewOfList = cached(clock, readPreview, askMs);
 
   const isNeedless = async (share: Share, seen: PowerSeen | undefined): Promise<boolean> => {
@@ -90,7 +90,7 @@ export function wattsGuard(
     if (seen?.state === undefined || seen.silent) return false;
     if (share.returns && (await ledger.of(share.machine)).want !== "off") return false;
     if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
-    // The picture may be older than the act. So the BMC is asked, after the run has ended.
+    // The fleet picture may be older than the power-on, so read the BMC, but only after the run has ended.
     if (await isInUse(share)) return false;
     const { state, seems = state } = await power.of(share.machine).state(AbortSignal.timeout(askMs));
     return seems === "off";
@@ -106,7 +106,10 @@ export function wattsGuard(
     askMs,
   );
 
-  /** The steps before an act are judged without a reading, and somebody may have switched the machine on. */
+  /**
+   * Whether the BMC confirms that the machine is on. The steps before an action are judged without reading the BMC, and somebody may have
+   * powered the machine on.
+   */
   const isOn = async (machine: string): Promise<boolean> => {
     if ((await powerRecord.inPicture(picture, machine))?.state !== "on") return false;
     const status = await power
@@ -121,7 +124,8 @@ export function wattsGuard(
     let veto: string | undefined;
     await change((shares) => {
       const own = shares.find((share) => share.machine === machine);
-      // Somebody may have switched another machine on since this run got its share. Later shares yield, or two runs wait for each other.
+      // Somebody may have powered on another machine since this run got its share, so check again. Ignore the shares that were taken later,
+      // because otherwise two runs could wait for each other.
       const place = own?.run === run ? shares.indexOf(own) : shares.length;
       veto =
         own?.returns || observed.is === "done"

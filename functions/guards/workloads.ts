@@ -45,7 +45,8 @@ export function petGuard(options: {
       if (!disrupts(intent)) return allow("no disruption");
       const { machine } = intent;
       const declared = options.inventory.machine(machine).pet ? [`${machine} is declared a pet`] : [];
-      // The run drains the machine first, and asks about the pods that it cannot move. Others may start until the machine goes down.
+      // An operator's run drains the machine first, and itself asks about the pods that it cannot move. Pods are still checked right before
+      // the shutdown, because new pods may start until then.
       if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
         return declared[0] === undefined ? allow("an operator requested it") : ask(declared[0]);
       const names = await petsOn(intent);

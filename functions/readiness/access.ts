@@ -64,7 +64,7 @@ async function checkKubernetes({ cluster }: AccessPorts, host: string, signal: A
   return [{ ...common, what, commands: [{ text: applyManifest("rbac.yaml") }, lightsout("doctor")] }];
 }
 
-/** Ready machines if the cluster shows any, and control planes first. */
+/** The machines on which to test the talosconfig: Ready machines if the cluster shows any, and control planes first. */
 function machinesToAsk({ cluster, inventory }: AccessPorts): string[] {
   const ready = new Set(cluster.seen()?.nodes.flatMap(({ machine, ready }) => (ready === "true" && machine) || []));
   const running = inventory.machines().filter(({ name }) => ready.size === 0 || ready.has(name));

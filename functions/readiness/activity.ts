@@ -12,13 +12,13 @@ const pauseMs = 270_000;
 
 /** The controller that reads what BMCs are doing. */
 export interface ActivityWatcher extends Controller {
-  /** Tells it that the power controller is logged in to the BMC, and will pause then. A reading that is due uses that login. */
+  /** Called while the power controller is logged in to the BMC, before it pauses. An activity reading that is due reuses that login. */
   beforePause(machine: string, signal: AbortSignal): Promise<void>;
 }
 
 /**
- * Reads what a recovery would read first: whether the BMC of a serving machine reports an update, a boot or other work. It stores what it
- * finds, so that a survey asks no device.
+ * Reads whether the BMC of each serving machine reports an update, a boot or other work, which a recovery would check first. The results
+ * are stored, so that a readiness survey does not have to query any device.
  */
 export function activityController(
   runtime: RuntimeContext,
@@ -41,7 +41,7 @@ export function activityController(
     const found = hindranceOfActivity(await answerOrReason(() => power.of(machine, "to-show").activity(signal)));
     if (signal.aborted) return;
     await hindranceRecord.change(store, machine, (known) => {
-      // The reading has recorded a flash, which the firmware controller follows and the guard `firmware` judges.
+      // A flash is not stored here. The reading has already recorded it for the firmware controller and the guard `firmware`.
       if (!found || found.code === "firmware") return known && null;
       return known?.code === found.code ? undefined : { ...found, machine, since: clock.now() };
     });

@@ -8,7 +8,7 @@ export interface Unready {
   /** `unclassified` is the code of a guard that the table of reasons does not have. */
   readonly key: ReasonKey | { readonly unclassified: string };
   readonly reason: string;
-  /** When it began, in wall clock milliseconds, if a record says so. Default: when this instance first saw it. */
+  /** When the reason began, in wall clock milliseconds, if that is recorded. Default: when this Lightsout instance first saw the reason. */
   readonly since?: number | undefined;
 }
 
@@ -20,10 +20,12 @@ export function readinessFor({ key, reason, state }: Unready, lastedMs = 0): Req
   return { state, code, class: found.class === "wait" && lastedMs >= found.withinMs ? "fault" : found.class, reason };
 }
 
-/** The wait of each machine, and when it was first seen on the monotonic clock. */
+/** Each machine's current reason of the class `wait`, and when that reason was first seen on the monotonic clock. */
 const waits = defineTimers(() => new Map<string, { readonly key: ReasonKey; readonly at: number }>());
 
-/** Returns a function that gives a machine's reason its class. It remembers waits, because one that does not end is a fault. */
+/**
+ * Returns a function that classifies a machine's reason. It remembers when each wait began, because a wait that does not end is a fault.
+ */
 export function createClassifier({
   clock,
   picture,

@@ -18,7 +18,9 @@ export interface Obstacle extends Omit<Unready, "state">, Pick<Objection, "says"
 
 type Cause = Pick<Obstacle, "key" | "since">;
 
-/** Returns a function that gives an objection the key of its cause, where one guard has several. */
+/**
+ * Returns a function that maps a guard's objection to its key in `reasons`. Some guards object for several causes, each with its own key.
+ */
 export function createObstacles(look: FleetView): (machine: string, objection: Objection, seen: BucketCopy<"seen">) => Promise<Obstacle> {
   const { ports, runtime } = look;
   const isSmall = controlPlanesOf(ports).length <= 2;
@@ -42,7 +44,7 @@ export function createObstacles(look: FleetView): (machine: string, objection: O
   };
 }
 
-/** A control plane that a person or a run has taken away blocks the others, which is no fault of theirs. */
+/** Why the quorum guard blocks a recovery. It is not a fault if an operator or a run has taken another control plane out of service. */
 async function causeOfQuorum(look: FleetView): Promise<Cause> {
   const factsOf = await readFacts(look, look);
   const all = controlPlanesOf(look.ports).map((name) => factsOf(look.ports.inventory.machine(name)));

@@ -37,9 +37,10 @@ const states = { refuse: "blocked", observe: "observe", wait: "blocked", ask: "a
 const siteWide = ["store", "clock", "kubeconfig", "rbac"] as const;
 
 /**
- * Returns a function that predicts what happens if a machine hangs now. The guards judge the run that would act, and the worst
- * verdict counts. It adds only what a recovery needs before it can ask them: a function that runs, a watched Node, a BMC that can be
- * read, the preconditions of a loss, a cluster that accepts writes, and a machine that other work does not occupy.
+ * Returns a function that predicts what would happen if a machine hung now. The guards judge the hypothetical recovery, and the worst
+ * verdict counts. The prediction adds only the conditions that a recovery needs before it reaches the guards: a function that runs, a
+ * watched Node, a readable BMC, the preconditions for counting the machine as lost, a cluster that accepts writes, and no other work on the
+ * machine.
  */
 export function createPrediction(look: FleetView): (facts: MachineFacts, objections: readonly Objection[]) => Promise<Readiness> {
   const ofSite = unreadySite(look);
@@ -112,7 +113,7 @@ async function readStored({ runtime }: FleetView): Promise<Stored> {
 
 /** Why the controller or the functions of a recovery would not run. */
 async function unreadyPath({ controller, event, functions }: RecoveryPath, runtime: FleetView["runtime"]): Promise<Unready | undefined> {
-  // Another instance may still detect a loss.
+  // The state is `unknown` and not `blocked`, because another Lightsout instance may still detect a failure.
   const broken = controllerHealth(runtime).find((health) => health.name === controller && isBroken(health));
   if (broken) return { state: "unknown", key: "controller", reason: `Lightsout cannot ${broken.task}` };
   const unstable = controller === "recovery" ? whyApiIsUnstable(runtime) : undefined;
@@ -153,7 +154,7 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
   return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
 }
 
-/** A machine that hangs may take a server that its recovery needs down with it. */
+/** Finds a server that the machine's recovery needs and that runs on the machine itself, so that a hang would take it down too. */
 function dependencyOnItself(machine: string, role: Role, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
   const found = selfHostedBy(look.runtime, machine, role);
   if (!found) return undefined;
@@ -170,7 +171,7 @@ function hindranceOfBmc({ machine }: MachineFacts, seen: Stored["seen"]): Obstac
   return found && { says: "wait", key: found.code, reason: found.why, since: found.since, isUnknown: found.code === "bmc-activity" };
 }
 
-/** Why no loss would even be detected. */
+/** Why no machine's failure would be detected at all. */
 function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined {
   for (const { kind, severity, what } of runtime.localProblems.all()) {
     const key = siteWide.find((one) => one === kind);

@@ -20,13 +20,16 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   return { commands: [lightsout("doctor"), lightsout("why", name)], ...(code === "identity" && identityFix(first, all)) };
 }
 
-/** Whether the machine serves and nobody works on it. Any other has its own problem, or a person knows of it. */
+/** Whether the machine serves and nobody works on it. Any other machine has its own problem listed, or an operator knows about it. */
 function isUndisturbed({ facts }: Surveyed): boolean {
   const { diagnosis, node } = statusOf(facts);
   return node === "ready" && !diagnosis && !facts.run && !facts.hold;
 }
 
-/** Readiness predicts a hang, and a BMC that reads On again is believed after a forced power-off. Its Off after a power loss is not. */
+/**
+ * Adds the fault `bmc-disproved` where readiness misses it. Readiness predicts a hang, and a BMC that once reported a false Off but now
+ * reads On is trusted after a forced power-off. It is not trusted when it reports Off after a power loss.
+ */
 function withoutTrustedBmc(one: Surveyed): Surveyed | [] {
   const { facts, readiness } = one;
   if (!facts.machine.bmc || !isDistrusted(facts.power, true) || readiness.code === "bmc-disproved") return [];

@@ -1,5 +1,5 @@
 import { machineRecord } from "#events";
 import type { Hindrance } from "../recovery/rules/preconditions.ts";
 
-/** What the BMC of a serving machine last said against a power cycle. `since` is in wall clock milliseconds. */
+/** The last activity of a serving machine's BMC that would block a power cycle. `since` is in wall clock milliseconds. */
 export const hindranceRecord = machineRecord<Hindrance & { readonly machine: string; readonly since: number }>("seen", "hindrance.");

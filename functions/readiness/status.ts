@@ -52,7 +52,8 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const unhealthy = surveyed && unhealthyText(surveyed, services);
   const finding = [
     !surveyed && unread.reason,
-    // A machine that is down is listed only after some minutes, and no lesser problem may hide it meanwhile.
+    // The attention list includes a machine that is down only after some minutes. Until then, a less severe problem must not hide that
+    // machine.
     problem && (!unhealthy || problem.down || problem.severity === "urgent" ? problem.what : `${unhealthy}. ${problem.what}`),
     broken && `Lightsout cannot ${broken.task}`,
     runs?.some(waitsForPerson) && "A run is waiting for your decision",
@@ -126,7 +127,7 @@ function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
     .toSorted((one, other) => readinessStates.indexOf(other.state) - readinessStates.indexOf(one.state));
 }
 
-/** Names the machines that do not serve, also before the attention list does. Planned work and holds are no findings. */
+/** Names the machines that do not serve, even before the attention list does. Machines with planned work or a hold are left out. */
 function unhealthyText(surveyed: readonly Surveyed[], services: readonly Service[]): string | undefined {
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
   const down = surveyed.filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isPlanned(facts));

@@ -20,7 +20,7 @@ export interface SurveySources extends FleetSources {
 export interface Surveyed {
   readonly facts: MachineFacts;
   readonly readiness: Readiness;
-  /** Set if its drill is no longer valid, and the next one must force it off. */
+  /** Set if the machine's drill is no longer valid, and the next drill must force the machine off. */
   readonly needsForcedDrill?: boolean;
 }
 
@@ -50,12 +50,12 @@ export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[
 
 type Instance = Pick<RuntimeContext, "clock" | "picture">;
 
-/** By instance. Not a field of `RuntimeContext`, because that type is public. */
+/** The last survey of each Lightsout instance. This is not a field of `RuntimeContext`, because that type is public. */
 const lastSurveys = new WeakMap<FleetPicture, { readonly at: number; readonly byMachine: ReadonlyMap<string, Readiness> }>();
 const staleMs = 10 * 60_000;
 const stale = readinessFor({ state: "unknown", key: "stale", reason: "its readiness has not been checked recently" });
 
-/** Keeps a survey in memory for the metrics and the dashboard, which are read too often to make their own. */
+/** Keeps a survey in memory for the metrics and the dashboard, which are read too often to run a survey each time. */
 export function keepSurvey({ clock, picture }: Instance, surveyed: readonly Surveyed[]): void {
   lastSurveys.set(picture, {
     at: clock.mono(),

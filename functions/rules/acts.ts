@@ -27,13 +27,13 @@ import { type Traits, traitsOf } from "./traits.ts";
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
   intent.function.recovery ? undefined : orderedBy(intent.event);
 
-/** Whether a run caused this event, and not one of Lightsout's controllers or a sender outside. */
+/** Whether a run emitted this event, as opposed to a Lightsout controller or an external sender. */
 export const isEmitted = ({ event }: Pick<ActIntent, "event">): boolean => event.lschain !== undefined;
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
 
-/** Whether the function recovers a control plane while etcd has no quorum. A site's further function on that event does not count. */
+/** Whether the function recovers a control plane while etcd has no quorum. A function that a site adds on the same event does not count. */
 export const restoresQuorum = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean =>
   on === controlPlaneLost && own !== "added";
 
@@ -45,14 +45,19 @@ export const isOrderedRecovery = (intent: Pick<ActIntent, "event" | "function">)
 export const isAutomatic = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.recovery || (isUnattended(intent) && (recovers(intent) || isBuiltinThat(isRepair, intent.function.on)));
 
-/** Whether the function finishes a run whose machine is late. A site's function that may do more on this event does not count. */
+/**
+ * Whether the function finishes the work of a run whose machine came back late. A site's function on this event does not count if it may do
+ * more than `settle-node`.
+ */
 export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
   on === nodeReturnedLate && acts.every((verb) => verb === "settle-node");
 
-/** Whether the function only removes the taint of a fence that is over. That leaves the machine and its cordon as they are. */
+/**
+ * Whether the function only removes the out-of-service taint after a fenced machine has booted. The machine and its cordon stay unchanged.
+ */
 export const liftsTaint = ({ function: { on, own } }: Pick<ActIntent, "function">): boolean => on === fencedNodeBooted && !own;
 
-/** Whether the function revives a silent BMC on a person's order. */
+/** Whether the function revives an unresponsive BMC at an operator's request. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;
 
 /** Whether the function removes a machine from the cluster permanently. */
@@ -68,13 +73,13 @@ export const wakesFirst = (intent: Pick<ActIntent, "function">): boolean => trai
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
 
-/** Whether the function shuts a machine down because its UPS is on battery. A function's word for that is not enough. */
+/** Whether the function shuts a machine down because its UPS is on battery. The same event does not count if a function emitted it. */
 export const isShedding = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   intent.function.on === batteryOffRequested && !isEmitted(intent);
 
 /**
- * Whether a person requested a hard power cut (`--hard`), or a battery demands a shutdown. Guards still ask the cluster's API, but do not
- * need its answer.
+ * Whether an operator requested a forced power-off (`--hard`), or the machine must shut down to save battery. Guards still query the
+ * Kubernetes API, but do not need a response.
  */
 export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   isShedding(intent) || (byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true);
@@ -89,11 +94,11 @@ export const isCorrection = ({ event }: Pick<ActIntent, "event">): boolean =>
   orderedBy(event) !== undefined &&
   (event.data as { correction?: boolean }).correction === true;
 
-/** Whether the act corrects or restores the configuration of a broken machine whose name a person has repeated. */
+/** Whether the action corrects or restores the configuration of a broken machine, and an operator has confirmed the machine's name. */
 export const isConfirmedCorrection = (intent: ActIntent): boolean =>
   intent.function.on === configApplyRequested && isNameConfirmed(intent) && (isCorrection(intent) || intent.step.startsWith(restorePrefix));
 
-/** Whether guards do not need an answer of the cluster's API. The machine may be why the API is down. */
+/** Whether the guards may allow the action without a response from the Kubernetes API. The machine may be why the API is down. */
 export const worksWithoutCluster = (intent: ActIntent): boolean =>
   isHardOrder(intent) || isConfirmedCorrection(intent) || restoresQuorum(intent);
 
@@ -107,17 +112,20 @@ const startsOrSetsUp = (intent: Pick<ActIntent, "verb">): boolean =>
 
 type Observed = Pick<ActIntent, "verb"> & Partial<Pick<ActIntent, "observed" | "function">>;
 
-/** Whether the act restarts a BMC on request. The machine keeps running, but a site's own restarts stay under all guards and limits. */
+/**
+ * Whether the action restarts a BMC for `restart-bmc` or `revive`, which leaves the machine running. BMC restarts on other events, by a
+ * site's own functions, remain subject to all guards and limits.
+ */
 export const restartsBmcOnRequest = ({ function: spec, verb }: Observed): boolean =>
   verb === "reset-controller" && (spec?.on === bmcRestartRequested || spec?.on === reviveRequested);
 
-/** Switching off a machine that is off already, or cutting the mains of one that was shut down. */
+/** Whether the action powers off a machine that is already off, or turns off the outlets of a machine that was shut down. */
 const isOffAlready = ({ observed, verb }: Observed): boolean =>
   (observed?.is === "done" && switchesOff(verb)) || (observed?.isDown === true && verb === "mains-off");
 
 /**
- * Acts that interrupt the machine. Powering on is not one of them, so storms and quorum never block it. Nor does a machine that is already
- * off wait for a guard's answer: it may be the control plane whose return the cluster needs.
+ * Whether the action interrupts the machine. Powering on does not, so mass failures and quorum never block it. Powering off a machine that
+ * is already off does not either, and must not wait for a guard: the machine may be the control plane that the cluster needs back.
  */
 export const disrupts = (intent: Observed): boolean =>
   !isNonDisruptive(intent) &&
@@ -130,7 +138,10 @@ export const disrupts = (intent: Observed): boolean =>
 export const mayStopWork = (intent: Observed): boolean =>
   disrupts(intent) && !["taint-out-of-service", "delete-node"].includes(intent.verb);
 
-/** Acts that take a running machine down in an orderly way, after a drain. An upgrade below Talos 1.13 and some BMCs do so unasked. */
+/**
+ * Actions that shut a running machine down gracefully, after a drain. An upgrade below Talos 1.13 does so as a side effect, as do firmware
+ * changes on some BMCs.
+ */
 export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
   ["os-shutdown", "power-off", "os-reboot", "os-reset", "upgrade", "flash", "set-bios"].includes(verb);
 
@@ -139,11 +150,11 @@ const restarts: readonly ActVerb[] = ["reset", "reset-controller", "os-reboot", 
 /** Acts that stop or restart a machine or its BMC. */
 export const stopsOrRestarts = (verb: ActVerb): boolean => switchesOff(verb) || restarts.includes(verb);
 
-/** Whether the act takes a machine out of service for one of those. */
+/** Whether the action takes a machine out of service in a function that may then stop or restart it. */
 export const preparesStop = ({ function: { acts }, verb }: ActIntent): boolean =>
   (verb === "cordon" || verb === "etcd-remove-member") && acts.some(stopsOrRestarts);
 
-/** The run of the acts that lists ask the guards about, for every machine. */
+/** The placeholder run id that machine listings use when they ask the guards about a hypothetical action on every machine. */
 export const preflightRun = "preflight";
 export const isPreflight = ({ run }: ActIntent): boolean => run === preflightRun;
 

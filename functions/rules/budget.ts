@@ -25,7 +25,7 @@ export interface Budget {
   readonly rates: readonly Rate[];
   /** Set for a budget of the site: the part of a function's `limit` that can replace it. */
   readonly part?: "perMachine" | "fleet";
-  /** The use leaves the machine's last recovery alone. */
+  /** Set if a site's function or a program uses the budget. Such a use never takes the machine's last recovery. */
   readonly isBySite?: boolean;
   /** The uses that count for this run. Default: all. */
   readonly counted?: (used: readonly Use[]) => readonly Use[];
@@ -40,8 +40,8 @@ export const defaultBudget = { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/
 export const isRestart = (verb: ActVerb): boolean => switchesOff(verb) || reboots(verb) || verb === "upgrade" || verb === "service-restart";
 
 /**
- * The budgets that an act counts against. The out-of-service taint uses none: the machine is already off. Nor does the shutdown of a
- * machine that has started only because a revival has cut its mains.
+ * The budgets that an action counts against. The out-of-service taint uses none, because the machine is already off. Neither does the
+ * shutdown of a machine that started only because a BMC revival power-cycled its outlets.
  */
 export function budgetsUsedBy(intent: ActIntent, specs: readonly FunctionSpec[]): Budget[] {
   const { event, function: spec, machine } = intent;
@@ -63,7 +63,10 @@ export const isDrainedPowerOff = ({ event, function: { on, own } }: ActIntent): 
 
 const withLimit = (specs: readonly FunctionSpec[]): FunctionSpec[] => specs.filter(({ limit, own }) => limit && own);
 
-/** Leaves out what functions and programs have used since the last other use. So a machine's last recovery is never theirs to spend. */
+/**
+ * Omits the uses by functions and programs that came after the last use by anything else, so that they can never use up a machine's last
+ * recovery.
+ */
 const withoutLatestOfSite = (used: readonly Use[]): readonly Use[] => used.slice(0, used.findLastIndex((use) => !use.isBySite) + 1);
 
 /** GPU repairs, functions and programs have their own fleet budgets, so that they cannot keep a lost machine from being recovered. */
@@ -86,7 +89,7 @@ export const budgetKeysOf = (machine: string, specs: readonly FunctionSpec[]): s
     .map(({ key }) => key),
 ];
 
-/** The site's two budgets for an act: its machine's and the fleet's. A built-in function's limit states them. */
+/** The site's two budgets for an action: the machine's and the fleet's. For a built-in function, the rates come from its `limit`. */
 export function budgetsOf(intent: ActIntent, payer: Payer): Budget[] {
   const { machine, function: spec } = intent;
   const { budget, limit, on, own } = spec;
@@ -100,7 +103,7 @@ export function budgetsOf(intent: ActIntent, payer: Payer): Budget[] {
   ];
 }
 
-/** The counters of a site's function. Other functions' restarts are not in them. */
+/** The budgets that the `limit` of a site's function defines. Restarts by other functions do not count against them. */
 const limitsOf = ({ id, limit = {} }: FunctionSpec, machine: string): Budget[] =>
   [
     { key: `function-machine/${id}/${machine}`, whose: `the limit of ${id} for ${machine}`, rates: limit.perMachine ?? [] },

@@ -3,7 +3,7 @@ import type { BmcIdentity, Drill } from "#events";
 import { isCutByOutlets, whyUnproven } from "./mains.ts";
 import { cannotBeCut } from "./ways.ts";
 
-/** Which machines a drill forces off: all, or only those that lose nothing by it. */
+/** Which machines a drill forces off: all, or only those for which a forced power-off is safe. */
 export type ForceOffWish = true | "if-safe";
 
 /** Like `hardwareOf`, for an identity that was read before. */
@@ -21,9 +21,10 @@ export const needsForcedDrill = (machine: Machine, drill: Drill | undefined): bo
   drill?.forceOff === "failed" && !cannotBeCut(machine);
 
 /**
- * Like `drillLapsed`, for facts that are known.
+ * Like `drillLapsed`, for facts that were already read.
  *
- * @param identity `undefined` if the BMC does not answer. That proves no change: other guards decide what may be done without a BMC
+ * @param identity `undefined` if the BMC does not respond. That is no proof of a change, and other guards decide what is allowed without a
+ * BMC
  */
 export function whyLapsed(
   machine: Machine,
@@ -42,7 +43,7 @@ export function whyLapsed(
   const unproven = isCutByOutlets(machine) ? whyUnproven(machine, drill) : undefined;
   if (unproven !== undefined) return `${unproven}: lightsout drill ${name}`;
   if (!identity) return undefined;
-  // Which of a machine's serials comes first does not change the machine.
+  // A BMC may report several serials in any order, so compare the one that the drill recorded.
   const serial = [identity.otherSerials ?? [], identity.sharedSerials ?? []].flat().find((one) => one === drill.hardware.serial);
   const now = describeHardware({ ...identity, ...(serial !== undefined && { serial }) }, bmc);
   const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => drill.hardware[key] !== now[key]);

@@ -26,8 +26,9 @@ export function judgeEtcd({ members, statuses }: Pick<EtcdState, "members" | "st
 }
 
 /**
- * The name of a machine's etcd member. Usually it is the name of its Node. With `registerWithFQDN` the Node has the full name, and the
- * member the short one; then its address decides, or the short name. If there is no such member, returns the name of the Node.
+ * The name of a machine's etcd member, which is usually the name of its Node. With `registerWithFQDN`, the Node has the full name and the
+ * member has the short name, so the member is then found by its address or by the short name. If no member matches, returns the name of the
+ * Node.
  */
 export function memberNameOf({ address, node }: Pick<Machine, "address" | "node">, members: readonly EtcdMember[] = []): string {
   const started = members.filter(({ name }) => name !== "");
@@ -58,7 +59,7 @@ export interface EtcdPicture extends EtcdState {
 export interface QuorumAnswer {
   readonly safe: boolean;
   readonly why: string;
-  /** It is safe, but this machine is the etcd leader and must forfeit leadership first. */
+  /** Taking the machine down is safe, but it is the etcd leader and must forfeit leadership first. */
   readonly leads: boolean;
 }
 
@@ -84,9 +85,9 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdState, self: stri
   const leaders = new Set<string>();
   for (const { id, name } of others) {
     if (name === "") return no(`etcd member ${id} has not started`);
-    const told = statuses.filter(({ member }) => member === id);
-    if (told.length === 0) return no(`etcd member ${name} does not answer`);
-    for (const { errors, learner, leader } of told) {
+    const reports = statuses.filter(({ member }) => member === id);
+    if (reports.length === 0) return no(`etcd member ${name} does not answer`);
+    for (const { errors, learner, leader } of reports) {
       if (errors.length > 0) return no(`etcd member ${name} has errors: ${errors.join(", ")}`);
       if (learner) return no(`etcd member ${name} reports that it is a learner`);
       if (leader === undefined) return no(`etcd member ${name} has no leader`);

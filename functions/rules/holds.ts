@@ -35,15 +35,15 @@ export function annotationText(hold: NodeHold | undefined, now: number): string 
   return end > now ? `${text} until ${until}` : undefined;
 }
 
-/** The reason for which a Node, as read just now, holds its machine; `undefined` if it does not. */
+/** Describes the hold annotation on a Node that was just read; `undefined` if no annotation holds the machine. */
 export function heldByNode(node: NodeView | undefined, now: number): string | undefined {
   const annotation = annotationText(node?.hold, now);
   return node && annotation && `Node ${node.name} is annotated ${annotation}`;
 }
 
 /**
- * The reason for which a machine is held while the cluster does not answer, from what was last seen on its Node; `undefined` if it is not
- * held.
+ * Describes the hold annotation that was last seen on a machine's Node, for use while the cluster is unreachable; `undefined` if no
+ * annotation holds the machine.
  */
 export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now: number): string | undefined {
   const annotation = annotationText(seen, now);
@@ -57,7 +57,7 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
 export const isCorrectable = (quarantine: LedgerEntry["quarantine"]): boolean =>
   quarantine?.notBooted === true || quarantine?.failedCheck === true;
 
-/** Whether this is the order that can end the quarantine. */
+/** Whether the run may act despite the quarantine, because its request is one that can end this quarantine. */
 function passes(
   quarantine: NonNullable<LedgerEntry["quarantine"]>,
   { event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>,
@@ -75,7 +75,7 @@ function refuseOverride({ by, why }: LedgerEntry, machine: string, aim: string):
   return refuse(`${machine} was not powered ${aim}: ${order}, and a function cannot override that. ${instead}`, standingOrderCode);
 }
 
-/** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
+/** Judges an action by the machine's ledger entry: whether the machine is quarantined or asleep, and its desired power state. */
 export function judgeLedger(
   entry: LedgerEntry,
   intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb" | "event">>,
@@ -87,7 +87,7 @@ export function judgeLedger(
   const want = (intent.planned && !(intent.event?.lschain && isStandingOrder(entry)) ? on.intends : undefined) ?? entry.want;
   if (quarantine && quarantine.run !== intent.run && !passes(quarantine, intent)) {
     const { failedCheck, notBooted, reason, since } = quarantine;
-    // The reason ends with the hint of the run that has failed.
+    // `reason` ends with the failed run's own hint, so do not offer the same command twice.
     const offer = (aim: string, command: string) => (reason.includes(command) ? "" : `${aim}: ${command}. `);
     const cut = notBooted ? offer("To force a power cycle", `lightsout power cycle ${intent.machine} --hard`) : "";
     const check = failedCheck ? offer("To check it again", `lightsout check ${intent.machine}`) : "";
@@ -103,7 +103,7 @@ export function judgeLedger(
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${personText(by)} requested power off (${why})`);
   if (entry.asleep && want === "off" && aim === "on") return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
-  // A run whose event has set no desired power cannot have been overtaken by a later request. Only an unfinished command stops it.
+  // If a run's event sets no desired power state, no later request can have superseded it. Only an unfinished command stops such a run.
   if (want === "on" && aim === "off" && own === "added" && !on.intends && !entry.before)
     return allow("no operator has requested that it stay on");
   if (want !== undefined && aim !== undefined && want !== aim) {

@@ -36,19 +36,19 @@ export function judgeIdentity(
   const bySerial = serial !== undefined && serials.some((one) => sameSerial(one, serial));
   if (!byUuid && !bySerial)
     return refuse(`the identity of ${name} cannot be verified: set its uuid or serial in the inventory, as the BMC reports it`, "unproven");
-  const two = `BMC and inventory agree by ${byUuid ? "uuid" : "serial"}`;
-  if (!node) return allow(`${two}; there is no Node to compare`);
-  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${two}, but the Node reports no usable uuid`);
+  const agreement = `BMC and inventory agree by ${byUuid ? "uuid" : "serial"}`;
+  if (!node) return allow(`${agreement}; there is no Node to compare`);
+  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${agreement}, but the Node reports no usable uuid`);
   // If the inventory has no uuid, use the uuid that the BMC reports: the serial has already proven that the BMC belongs to the machine.
   const known = uuid === undefined ? bmc.uuids.filter(isUsable) : [uuid];
-  if (known.length === 0) return untied(node, name, `${two}, but neither has a uuid to compare with the Node's ${node.systemUUID}`);
+  if (known.length === 0) return untied(node, name, `${agreement}, but neither has a uuid to compare with the Node's ${node.systemUUID}`);
   if (!known.some((item) => sameUuid(node.systemUUID, item))) {
     return refuse(
       `Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${known[0]}: the Node names are swapped, or its mainboard was replaced`,
     );
   }
   if (byUuid) return allow("BMC, Node and inventory agree by uuid");
-  return allow(`${two}, Node and ${uuid === undefined ? "BMC" : "inventory"} by uuid`);
+  return allow(`${agreement}, Node and ${uuid === undefined ? "BMC" : "inventory"} by uuid`);
 }
 
 /**
@@ -115,7 +115,7 @@ export function witnessesThatAgree(
   return (["inventory", "BMC", "Node"] as const).filter((witness) => agrees[witness]);
 }
 
-/** Cached, because an inventory never changes and every act needs the result. */
+/** The results of `twinsIn`, cached because an inventory never changes and every action needs them. */
 const knownTwins = new WeakMap<object, ReadonlyMap<string, string>>();
 
 /** Machines that share their uuid with another machine, in any byte order, each with the name of that other machine. */

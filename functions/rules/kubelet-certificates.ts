@@ -3,7 +3,7 @@ import { plainAddress } from "#events";
 
 /** What is known about a machine from sources other than the requester. */
 export interface ServingFacts {
-  /** The name of its Node in the inventory. */
+  /** The name of the machine's Node in the inventory. */
   readonly node: string;
   /** The names and addresses that Talos on the machine gives its kubelet. */
   readonly names: readonly string[];

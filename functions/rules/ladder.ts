@@ -1,4 +1,4 @@
-// The ladder that the repairs of GPUs and of sick machines climb: each level once, and never back to a weaker one.
+// The escalation levels for repairs of GPUs and of unhealthy machines. A repair tries each level once, and never returns to a weaker level.
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { GpuRepair } from "#events";
 import { wakesOnly } from "./ways.ts";
@@ -16,7 +16,7 @@ export const levelNames: Readonly<Record<RestartLevel, string>> = {
 /** Whether the machine has a BMC that can switch it off. */
 export const hasBmcThatCuts = (machine: Machine): boolean => machine.bmc !== undefined && !wakesOnly(machine);
 
-/** The levels up to `upTo` that the machine has the means for. */
+/** The levels up to `upTo` that the machine supports: each needs Talos, a BMC or outlets. */
 export function allowedLevels(machine: Machine, upTo: RestartLevel, hasTalos: boolean): RestartLevel[] {
   const has = { reboot: hasTalos, "cold-cycle": hasBmcThatCuts(machine), mains: machine.mains !== undefined };
   return restartLevels.slice(0, restartLevels.indexOf(upTo) + 1).filter((level) => has[level]);

@@ -10,18 +10,18 @@ type Drilled = Pick<Drill, "outlets" | "startsWithMains"> | undefined;
 export const isCutByOutlets = ({ bmc, mains }: Pick<Machine, "bmc" | "mains">): boolean =>
   mains !== undefined && (!bmc || wakesOnly({ bmc }));
 
-/** Whether the machine has outlets and nothing else. It is then on while it has mains. */
+/** Whether the machine has outlets but no BMC. Such a machine counts as on while its outlets are on. */
 export const hasOnlyOutlets = ({ bmc, mains }: Pick<Machine, "bmc" | "mains">): boolean => mains !== undefined && !bmc;
 
-/** Says which outlet belongs to another plug or PDU than at the drill. */
+/** Describes the first outlet whose plug or PDU has changed since the drill; `undefined` if none has. */
 export function replacedDevice(drill: Drilled, ids: OutletIds): string | undefined {
   const [name, id] = Object.entries(ids).find(([name, id]) => id !== null && (drill?.outlets?.[name] ?? id) !== id) ?? [];
   return name && `${name} was the device ${drill?.outlets?.[name]} at its drill, but is ${id} now`;
 }
 
 /**
- * Why nothing shows that these outlets, and no others, feed the machine; `undefined` if its drill does. An outlet cannot identify its
- * machine, so only a drill ties the two together.
+ * Why it is not proven that exactly these outlets feed the machine; `undefined` if the machine's drill proves it. An outlet cannot identify
+ * its machine, so only a drill ties the two together.
  */
 export function whyUnproven(
   { mains = [], name }: Pick<Machine, "mains" | "name">,
@@ -35,6 +35,6 @@ export function whyUnproven(
   return replacedDevice(drill, ids);
 }
 
-/** What a person must agree to before the outlets of a machine are switched off. */
+/** The risks that an operator must approve before the machine's outlets are turned off. */
 export const concernsOf = (machine: Machine, drill: Drilled, ids: OutletIds): string[] =>
   [isCutByOutlets(machine) ? [] : "its outlets cut the machine and its BMC", whyUnproven(machine, drill, ids) ?? []].flat();

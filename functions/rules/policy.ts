@@ -5,15 +5,15 @@ import type { WattsLimits } from "./watts.ts";
 /** The site-wide settings that functions read. */
 export interface Policy {
   readonly upgrade: {
-    /** How long a canary must stay healthy before the others of its hardware profile follow. */
+    /** How long a canary must stay healthy before the other machines with its hardware profile are upgraded. */
     readonly soak: Duration;
     /** How long a machine may take from its restart until it is seen to run the new version. After that it counts as lost. */
     readonly within: Duration;
-    /** How many workers of a rollout may be unavailable at a time. Default 1. */
+    /** How many worker nodes may be unavailable at a time during a rollout. Default 1. */
     readonly maxUnavailable?: MaxUnavailable | undefined;
-    /** Whether a declared change proposes its rollout. */
+    /** Whether Lightsout proposes a rollout when the declared version or configuration changes. */
     readonly propose?: boolean | undefined;
-    /** What pools say for their own machines. */
+    /** The settings that pools override for their own machines, by pool name. */
     readonly pools?: ReadonlyMap<string, PoolUpgrade>;
   };
   readonly coldStart: {
@@ -23,17 +23,17 @@ export interface Policy {
     readonly stagger: Duration;
   };
   readonly drift: {
-    /** What may be repaired without asking. Nothing else is repaired. */
+    /** The kinds of drift that may be repaired without approval. Other drift is not repaired. */
     readonly repair: readonly ("labels" | "taints")[];
   };
   /** Whether certificate requests of kubelets are approved if their machine confirms them, or only reported. */
   readonly serving: "approve" | "report";
-  /** The limits, and the price of a kWh. Empty if none is configured. */
+  /** The power caps, and the price of a kWh. Empty if none is configured. */
   readonly watts: WattsLimits & { readonly price?: number | undefined };
   readonly storm: StormLimits;
   /** Whether silent control planes are power-cycled without approval while etcd has no quorum. Default `ask`. */
   readonly quorumLoss?: "ask" | "power-cycle" | undefined;
-  /** The label with which NVSentinel asks for a reboot. Absent unless Lightsout is to answer it. */
+  /** The label with which NVSentinel requests a reboot. Absent unless Lightsout is configured to handle those requests. */
   readonly rebootLabel?: string | undefined;
   /** Whether any quiet hours are configured. */
   readonly hasQuiet: boolean;
@@ -62,6 +62,6 @@ export interface Scale {
   readonly wakesPerDay?: number;
   readonly drain: boolean;
   readonly node: "delete" | "keep";
-  /** Who decides when its machines wake and sleep. */
+  /** Who decides when the pool's machines wake and sleep. */
   readonly by: "lightsout" | "autoscaler" | "orders";
 }

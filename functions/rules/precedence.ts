@@ -22,7 +22,7 @@ import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from 
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
-/** A run with the traits of its function. `function` is `other` unless that is a built-in runbook or its replacement. */
+/** A run with the traits of its function. `function` is `other` unless the function is a built-in runbook or replaces one. */
 interface Rival extends Contender {
   readonly function: RunbookId | "other";
   readonly traits: Traits;
@@ -36,11 +36,14 @@ const isOneOf = (name: Rival["function"], ...ids: Ids): boolean => ids.includes(
 /** Whether a function only changes what the cluster stores about a machine. */
 export const isClusterOnly = (spec: FunctionSpec): boolean => traitsOf(spec).worksOn === "cluster-records";
 
-/** Whether a run may take over whatever the other is doing: its order says the opposite, or is based on newer facts. */
+/** Whether a run may take over whatever the holder is doing, because its request says the opposite or is based on newer facts. */
 const alwaysTakesOver = ({ traits }: Rival, holder: Rival): boolean =>
   (traits.worksOn === "machine" && holder.traits.worksOn === "cluster-records") || isOneOf(holder.function, ...traits.takesOverFrom);
 
-/** Which runs an operator's power order may end while they wait for an answer: the order answers the question, or makes it pointless. */
+/**
+ * For each power command, the runs that it may end while they wait for an operator. The command answers their approval request, or makes it
+ * pointless.
+ */
 const answered: Partial<Record<Rival["function"], Ids>> = {
   "power-off": [],
   "power-on": ["power-cycle", "drill"],
@@ -48,7 +51,7 @@ const answered: Partial<Record<Rival["function"], Ids>> = {
 };
 
 const recoveries: Ids = ["node-lost", "recover"];
-/** These cycle the power for another end: to revive a BMC, to end a reboot that hangs, or to restore quorum. */
+/** Runbooks that power-cycle a machine for another purpose: to revive a BMC, to end a reboot that hangs, or to restore quorum. */
 const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply", "control-plane-lost"];
 
 /** The precedence among the runs of these functions. */
@@ -63,8 +66,8 @@ export function createPrecedence(functions: readonly FunctionSpec[]): Precedence
 }
 
 /**
- * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order
- * that cuts the power waits for nothing but an act in flight.
+ * Whether the run `by` may take a machine over from the run `holder`. An operator's command has priority, and a stronger command has
+ * priority over a weaker one. In general, a command that forces the power off waits only for an action that is in progress.
  */
 function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (keepsFlashing(by, holder)) return false;
@@ -76,33 +79,35 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (isCorrection(by) && yieldsToCorrection(holder)) return true;
   if (by.function === "control-plane-lost") return yieldsToQuorum(holder);
   if (by.function === "node-lost" && explainsLoss(holder)) return false;
-  // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
+  // A machine with a dead kubelet looks unresponsive to the cluster, but the repair is fixing exactly that. The repair ends by itself if
+  // the machine stops responding altogether.
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (isSickRepair(builtinTypeOf(by.event)) && yieldsToRepair(by, holder)) return true;
   if (waitsForTurn(holder) && passesTurn(by)) return true;
   if (waitsForQuiet(holder.entries) || waitsForLimit(holder)) return cannotWait(by);
-  // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
+  // A sleep yields to a wake until the sleep has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
-  // A wake from an approved cold start replaces a planned wake that is waiting for an answer.
+  // A wake from an approved cold start replaces a planned wake that is waiting for approval.
   if (holder.function === "wake" && by.function === "wake")
     return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
   // A run that waits for a silent BMC cannot continue until that BMC is revived.
   if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
-  // A restart brings no machine back, so a run that has taken its machine down keeps it.
+  // Restarting a BMC does not bring a machine back, so a run that has taken its machine down keeps the machine.
   if (by.function === "restart-bmc") return waitsForBmc(holder) && lastDisruption(holder.entries) === undefined;
   // A recovery needs the BMC that is being restarted.
   if (recoveries.includes(by.function) && waitsForRestartedBmc(holder)) return false;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
-  // Whatever the other run waits for, it cannot finish without etcd.
+  // Whatever the holder waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;
   if (strength(by) > 0) return yieldsToCut(by, holder);
-  // Switching the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
+  // A power command does not need the cluster, so it does not wait for a run that is waiting for the cluster. The cluster may need this
+  // machine to come back.
   const switches = by.function === "power-on" && lastDisruption(holder.entries) === undefined;
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
-  // `power on` takes over only after the revival has cut the mains. Before that it would need the silent BMC.
+  // `power on` takes over only after the revival has turned the outlets off. Before that, `power on` would need the unresponsive BMC.
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 }
@@ -112,25 +117,37 @@ const opposites: Partial<Record<Rival["function"], Ids>> = {
   "power-on": ["power-off", "remove"],
 };
 
-/** A function requests the opposite of a person's own command. The guard `ledger` will refuse that, so it must not end the person's run. */
+/**
+ * Whether a function requests the opposite of an operator's own command. The guard `ledger` will refuse that request, so it must not end
+ * the operator's run.
+ */
 const contradictsPerson = (by: Rival, { event, function: name }: Rival): boolean =>
   by.event.lschain !== undefined &&
   event.lschain === undefined &&
   orderedBy(event) !== undefined &&
   isOneOf(name, ...(opposites[by.function] ?? []));
 
-/** The guard `firmware` would block whoever took over, and no run would be left to finish the update. */
+/**
+ * Whether the holder is applying firmware and keeps its machine. The guard `firmware` would block any run that took over, and no run would
+ * be left to finish the update.
+ */
 const keepsFlashing = ({ event }: Rival, { entries }: Rival): boolean =>
   isApplyingFirmware(entries) && !isHeldUp(entries) && (event.data as { interruptFlash?: string }).interruptFlash === undefined;
 
-/** A trial may silence its machine until Talos reverts it, and a correction is about a machine that is down. Both end by themselves. */
+/**
+ * Whether the holder is a configuration change that explains why its machine is unresponsive. A configuration on trial may disconnect the
+ * machine until Talos reverts it, and a correction is applied to a machine that is already down. Both runs end by themselves.
+ */
 function explainsLoss(holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (name !== "config-apply" || waitsFor(entries)?.is === "parked" || waitsForQuiet(entries)) return false;
   return isCorrection(holder) || isInTrial(entries);
 }
 
-/** Without quorum no run that waits can finish. One that has taken its machine down, or starts it, may be why the machine is silent. */
+/**
+ * Whether the holder yields to the recovery of a control plane. A waiting run yields, because it cannot finish without quorum. A run that
+ * has taken its machine down or started it does not yield, because that run may be why the machine is unresponsive.
+ */
 function yieldsToQuorum(holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (isOneOf(name, "control-plane-lost", "etcd-bootstrap") || explainsLoss(holder) || isHalfInstalled(entries)) return false;
@@ -138,7 +155,7 @@ function yieldsToQuorum(holder: Rival): boolean {
   return recoveries.includes(name) || isHeldUp(entries) || onlyWaits(entries);
 }
 
-/** A corrected configuration takes over from runs that wait in vain: for the machine to go silent, or to return from a restart. */
+/** A corrected configuration takes over from runs that wait in vain for the machine to stop responding, or to return from a restart. */
 function yieldsToCorrection({ entries, event, function: name }: Rival): boolean {
   const hasRestarted = lastStart(entries) !== undefined;
   if (recoveries.includes(name)) return hasRestarted || lastDisruption(entries) === undefined;
@@ -146,17 +163,22 @@ function yieldsToCorrection({ entries, event, function: name }: Rival): boolean 
   return hasRestarted && (name === "power-on" || name === "power-cycle" || isSickRepair(builtinTypeOf(event)));
 }
 
-/** Only a hard order passes a later one: a weaker form of the same, or one that wants the same state and waits for an answer. */
+/**
+ * Whether an earlier command may overtake a later one. Only a `--hard` command may, and only if the later command is a weaker form of the
+ * same command, or requests the same power state and is waiting for an operator.
+ */
 function passesLater(by: Rival, holder: Rival): boolean {
   if (by.function === holder.function && strength(by) > strength(holder)) return true;
   const wantsTheSame = (by.function === "power-off") === (holder.function === "power-off");
   return isOrder(by) && strength(by) > 0 && wantsTheSame && waitsFor(holder.entries) !== undefined;
 }
 
-/** A hard order that comes sooner after a power cycle is about the hang that this cycle has ended, and not about the new boot. */
+/**
+ * A `--hard` command that arrives within this time after a power cycle refers to the hang that the cycle has ended, not to the new boot.
+ */
 const sameOrderMs = 60_000;
 
-/** A hard order takes over from every run, except one that installs a system, and one that is doing what was ordered. */
+/** A `--hard` command takes over from every run, unless that run is installing a system or is already doing what the command requests. */
 function yieldsToCut(by: Rival, holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (waitsFor(entries) !== undefined || waitsForCluster(entries)) return true;
@@ -169,14 +191,17 @@ function yieldsToCut(by: Rival, holder: Rival): boolean {
   return !doesTheSame || (cutOnTheirWay.includes(name) && by.function === "power-off") || isAboutItsBoot(by, holder);
 }
 
-/** Whether the holder waits for a machine that has had its time to begin a boot when the order is given. */
+/** Whether the holder is waiting for its machine, and the machine had already had time to start booting when the command arrived. */
 function isAboutItsBoot({ entries: [order] }: Rival, { entries }: Rival): boolean {
   const last = lastProgress(entries);
   if (last?.is !== "waiting" || last.paused || (hasCut(entries) && !lastStart(entries))) return false;
   return (order?.at ?? Number.POSITIVE_INFINITY) - (lastStart(entries) ?? last).at >= sameOrderMs;
 }
 
-/** Whether a Talos below 1.13 may be installing: its act is over when it begins. A newer one installs within the act. */
+/**
+ * Whether a Talos below 1.13 may still be installing. For those versions, the upgrade action ends when the installation begins. Newer
+ * versions install during the action.
+ */
 function runsInstaller(entries: readonly Entry[]): boolean {
   const isLegacy = lastStart(entries)?.verb === "upgrade" && !openObligations(entries).some(({ kind }) => kind === "pending-upgrade");
   const last = lastProgress(entries);
@@ -188,41 +213,45 @@ const isHalfInstalled = (entries: readonly Entry[]): boolean =>
   openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
 
 /**
- * Whether a recovery may take the machine over. Another recovery may finish once it has cut the power. Any other run loses the machine
- * while it only waits, unless it has switched the machine off or restarted it: then that run may be the reason why the machine is gone, and
- * only a person may end it.
+ * Whether a recovery may take the machine over. Another recovery is allowed to finish once it has forced the machine off. Any other run
+ * loses the machine while that run is only waiting, unless it has powered the machine off or restarted it. In that case the run may be the
+ * reason why the machine is gone, and only an operator may end it.
  */
 function isOvertaken(by: Rival, holder: Rival): boolean {
-  // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
+  // An operator's `power on` has the same goal as the recovery, and already asks the operator if it cannot continue.
   if (holder.function === "power-on") return false;
-  // So does a power cycle that has found its machine off.
+  // The same is true of a power cycle that found its machine off.
   if (holder.function === "power-cycle" && holder.entries.some(foundOff) && waitsFor(holder.entries) === undefined) return false;
   // A machine that is waking is not lost.
   if (holder.function === "wake") return false;
-  // No machine can be seen to return before etcd runs.
+  // Until etcd runs, the cluster cannot show that a machine has returned.
   if (holder.function === "etcd-bootstrap") return false;
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
   return by.function === "recover" && holder.function === "node-lost" && lastDisruption(holder.entries) === undefined;
 }
 
 /**
- * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a
- * hint, and the machine may be healthy.
+ * Whether an operator requested the recovery, or Lightsout started it for a failure that it detected itself. A `node-lost` event from
+ * another program is only a hint, and the machine may be healthy.
  */
 const isLoss = (run: Rival): boolean => (run.function === "recover" && !isUnattended(run)) || incidentOf(run.event) !== undefined;
 
 const waitsForRestartedBmc = ({ entries }: Rival): boolean =>
   entries.findLast((entry) => entry.is === "intent")?.verb === "reset-controller" && !isHeldUp(entries);
 
-/** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
+/**
+ * Whether the run only changes the power state and is blocked, or is a recovery that has not forced its machine off yet. An installation or
+ * an upgrade keeps its machine.
+ */
 function waitsForBmc({ entries, function: name }: Rival): boolean {
   if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
   return (name in answered || isOneOf(name, "drill", "wake", "sleep", "control-plane-lost")) && isHeldUp(entries);
 }
 
 /**
- * A repair may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
- * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
+ * A repair may wait for hours, and restarts by itself. So it yields to recoveries and to operators' commands until it has taken its machine
+ * down. After that it yields to a command that powers the machine off or forces it off, or to any power command while the repair waits for
+ * an operator.
  */
 function interruptsRepair(by: Rival, holder: Rival): boolean {
   const isDown = lastDisruption(holder.entries) !== undefined;
@@ -232,7 +261,9 @@ function interruptsRepair(by: Rival, holder: Rival): boolean {
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
-/** A sick machine is repaired before a recovery that only waits for it to go silent, and before its GPUs. */
+/**
+ * The repair of an unhealthy machine takes over from a recovery that only waits for the machine to stop responding, and from a GPU repair.
+ */
 function yieldsToRepair(by: Rival, { entries, event, function: name }: Rival): boolean {
   if (orderedBy(event) !== undefined && orderedBy(by.event) === undefined) return false;
   if (recoveries.includes(name)) return !hasActed(entries) && waitsFor(entries) === undefined;
@@ -240,7 +271,8 @@ function yieldsToRepair(by: Rival, { entries, event, function: name }: Rival): b
 }
 
 /**
- * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
+ * A shutdown to save battery takes over from every run except an installation that is making progress, because a half-installed machine
+ * cannot boot.
  */
 function yieldsToBattery(holder: Rival): boolean {
   return !followsUps(holder) && (!isHalfInstalled(holder.entries) || isHeldUp(holder.entries));
@@ -248,7 +280,7 @@ function yieldsToBattery(holder: Rival): boolean {
 
 const followsUps = (run: Rival): boolean => run.function === "battery-off" && !isEmitted(run);
 
-/** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
+/** The last journal entry that shows what the run is doing. Guard verdicts and takeovers by another Lightsout instance are skipped. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
 
 /** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
@@ -257,26 +289,32 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
   return last?.is === "waiting" && last.guard === "quiet";
 }
 
-/** Whether a site's function or a program waits for a used-up budget. That may take days, and must not block a recovery. */
+/**
+ * Whether a run that a site's function or a program requested is waiting for a used-up budget. That may take days, and must not block a
+ * recovery.
+ */
 function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   const last = lastProgress(entries);
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
 }
 
-/** Whether a restart by a site's function or a program waits for those of other machines. */
+/** Whether a restart that a site's function or a program requested is waiting for the restarts of other machines. */
 function waitsForTurn({ entries }: Rival): boolean {
   const last = lastProgress(entries);
   return last?.is === "waiting" && last.guard === "turns";
 }
 
-/** Recoveries, repairs, power-offs and a person's restart make a waiting restart pointless. Any other run would only lose it. */
+/**
+ * Whether a run may replace a restart that is waiting for its turn. Recoveries, repairs, power-offs and an operator's restart make that
+ * restart unnecessary. If any other run took over, the restart would be lost.
+ */
 function passesTurn(by: Rival): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
   if (isOneOf(by.function, "power-cycle", "machine-reboot")) return orderedBy(by.event) !== undefined;
   return isRepair(builtinTypeOf(by.event)) || (by.aim === "off" && by.function !== "sleep");
 }
 
-/** Whether a run is a recovery, a repair, a wake, or an order that does not wait for the end of quiet hours itself. */
+/** Whether a run is a recovery, a repair, a wake, or an operator's command that does not itself wait for the end of quiet hours. */
 function cannotWait(by: Rival): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
   if (isRepair(builtinTypeOf(by.event))) return true;
@@ -304,14 +342,15 @@ function isHeldUp(entries: readonly Entry[]): boolean {
   return waitsFor(entries) !== undefined || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
 }
 
-/** Whether the run was started by an operator's order about the power of a machine. */
+/** Whether the run was started by an operator's power command. */
 const isOrder = ({ event, function: name }: Rival): boolean => orderedBy(event) !== undefined && name in answered;
 
 /** The position of the run's event among all events. A run that has not started counts as the newest. */
 const positionOf = ({ entries: [started] }: Rival): number => (started?.is === "started" ? started.position : Number.POSITIVE_INFINITY);
 
 /**
- * How strong an order is: 0 asks the operating system first, 1 cuts the power, 2 cuts the power and repeats the machine's name to confirm.
+ * The strength of a power command: 0 asks the operating system to shut down first, 1 forces the power off (`--hard`), and 2 also confirms
+ * the machine's name (`--confirm`).
  */
 function strength({ event }: Rival): number {
   const { confirm, hard, machine } = event.data as { confirm?: string; hard?: boolean; machine?: string };

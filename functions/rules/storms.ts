@@ -18,19 +18,20 @@ export interface Renewal {
   readonly wasSeen: boolean;
 }
 
-/** What dates the failure of a machine. */
+/** The evidence of when a machine failed. */
 export interface FailureSigns {
   readonly renewal: Renewal | undefined;
   readonly incident: Incident | undefined;
-  /** When its Node became Unknown. ISO 8601. */
+  /** When the machine's Node became Unknown. ISO 8601. */
   readonly unknownSince?: string | undefined;
-  /** When a run last switched it. ISO 8601. */
+  /** When a run last changed the machine's power state. ISO 8601. */
   readonly switchedAt: string | undefined;
 }
 
 /**
- * When a machine failed; `undefined` if nothing tells. A renewal that was seen is exact. Any other sign can only be too late, so the earliest
- * counts: an incident opens late after an API outage, and a restarted control plane may give an Unknown Node a new time.
+ * When a machine failed; `undefined` if there is no evidence. A lease renewal that Lightsout saw is exact. All other evidence can only be
+ * too late, so the earliest time counts: an incident opens late after an API outage, and a restarted control plane may give an Unknown Node
+ * a new timestamp.
  */
 export function failureTime({ incident, renewal, switchedAt, unknownSince }: FailureSigns): number | undefined {
   const open = incident?.state === "open" ? incident : undefined;
@@ -38,7 +39,8 @@ export function failureTime({ incident, renewal, switchedAt, unknownSince }: Fai
   const known = signs.filter(Number.isFinite);
   if (known.length === 0) return undefined;
   const silentSince = renewal?.wasSeen ? renewal.at : Math.min(...known);
-  // A machine that was off fails when it is started. One that was lost before keeps its time, so a power cycle cannot split a mass failure.
+  // A machine that was off counts as failed from the time it was started. A machine that was already unresponsive before that keeps its
+  // original time, so that a power cycle cannot split a mass failure.
   const startedAt = Date.parse(switchedAt ?? "");
   return startedAt > silentSince && !(open && open.openedAt < startedAt) ? startedAt : silentSince;
 }
@@ -66,7 +68,10 @@ export interface Shared {
   readonly of: number;
 }
 
-/** What most of the lost machines share, but not all machines. What explains most of the outage comes first. */
+/**
+ * The failure domains, racks and pools that contain most of the lost machines, but not the whole fleet. Those that explain most of the
+ * outage come first.
+ */
 export function inCommon({ lost, meant }: Outage): readonly Shared[] {
   const traits = ({ domains, pool, rack }: Machine) => [...domains, ...(rack === undefined ? [] : [`rack ${rack}`]), `pool ${pool}`];
   const count = (machines: readonly Machine[]) => {
@@ -89,7 +94,7 @@ export interface StormLimits {
   readonly most: number;
   /** Machines that are lost within this time of each other have failed together. */
   readonly windowMs: number;
-  /** For how long after a storm no recovery begins. */
+  /** For how long after a mass failure no recovery begins. */
   readonly cooldownMs: number;
 }
 
@@ -98,10 +103,10 @@ export const fleet = "the fleet";
 
 type Limits = Omit<StormLimits, "cooldownMs">;
 
-/** Whether so many lost machines are a storm whenever they failed. A switch may lose its ports one by one. */
+/** Whether this many lost machines are a mass failure regardless of when they failed. A network switch may lose its ports one by one. */
 export const isBeyondMost = (count: number, { most }: Pick<StormLimits, "most">): boolean => count > Math.max(1, most);
 
-/** The lost machines of a group that count towards its storm. */
+/** The lost machines of a group that count towards a mass failure of that group. */
 export function lostTogetherIn(group: string, { failedAt, lost }: Outage, limits: Limits): readonly Machine[] {
   if (group === fleet && isBeyondMost(lost.length, limits)) return lost;
   const within = lost.filter(({ domains }) => group === fleet || domains.includes(group));
@@ -120,13 +125,13 @@ export function stormsIn({ failedAt, lost, meant }: Outage, limits: Limits, oneM
   if (lost.length + more.length < 2) return [];
   const sizes = countByGroup(meant);
   const failures = lost.flatMap(({ domains, name }) => [fleet, ...domains].map((group) => ({ group, at: failedAt?.get(name) })));
-  return [...Map.groupBy(failures, ({ group }) => group)].flatMap(([group, its]) => {
-    if (group === fleet && isBeyondMost(its.length + more.length, limits)) return group;
-    return lostTogether([...its, ...more], limits.windowMs).length > maxLost(group, sizes.get(group) ?? 0, limits) ? group : [];
+  return [...Map.groupBy(failures, ({ group }) => group)].flatMap(([group, inGroup]) => {
+    if (group === fleet && isBeyondMost(inGroup.length + more.length, limits)) return group;
+    return lostTogether([...inGroup, ...more], limits.windowMs).length > maxLost(group, sizes.get(group) ?? 0, limits) ? group : [];
   });
 }
 
-/** How many machines of a group of this size may fail at once without a storm. */
+/** How many machines of a group of this size may fail together without counting as a mass failure. */
 export const maxLost = (group: string, size: number, { most, share }: Pick<StormLimits, "most" | "share">): number =>
   Math.max(1, Math.min(share * size, group === fleet ? most : Number.POSITIVE_INFINITY));
 
@@ -136,7 +141,7 @@ function countByGroup(machines: readonly Machine[]): ReadonlyMap<string, number>
   return counts;
 }
 
-/** Updates the list of storms: keeps earlier storms until their cooldown is over, and adds the groups that are in a storm now. */
+/** Updates the list of mass failures: keeps earlier entries until their cooldown is over, and adds the groups that have one now. */
 export function nextStorms(before: readonly Storm[], groups: readonly string[], now: number, cooldownMs: number): readonly Storm[] {
   if (before.length === 0 && groups.length === 0) return [];
   const at = new Date(now).toISOString();

@@ -5,17 +5,20 @@ import { factoryInstallerIn, isStockInstaller, plural, publicFactory, repository
 /** What a machine should run. */
 export type SystemTarget = {
   readonly version: string;
-  /** `null` for an installer whose name has none. */
+  /** `null` if the installer's name contains no schematic. */
   readonly schematic: string | null;
   readonly image: string;
   readonly secureBoot: boolean;
-  /** Absent if the installer's name does not say it. */
+  /** Absent if the installer's name contains no platform. */
   readonly platform?: string;
   /** The declared extensions, if they are listed. */
   readonly extensions?: readonly string[];
 };
 
-/** The configuration counts too: disks may be sealed to the signed image while the firmware's Secure Boot is off. */
+/**
+ * Whether the machine uses Secure Boot. A Secure Boot installer in its configuration counts too, because disks may be sealed to the signed
+ * image while Secure Boot is off in the firmware.
+ */
 export const hasSecureBoot = ({ installer = "", secureBoot }: Build): boolean => secureBoot === true || installer.includes("secureboot");
 
 /** The installer that a machine's configuration names, if it is neither a Factory's nor the stock one. */
@@ -27,7 +30,7 @@ export const isSigned = (image: string, running: Build | undefined): boolean =>
   image.includes("secureboot") ||
   (running?.schematic === null && hasSecureBoot(running) && ownInstallerOf(running) === repositoryOf(image));
 
-/** What a machine loses or gains by a target, besides the version. The same facts always give the same words. */
+/** Describes what installing the target would change, besides the version. The same facts always produce the same text. */
 export const changesOf = (running: Build, target: SystemTarget): string[] =>
   [secureBootChange, imageChange, extensionsChange, platformChange, registryChange].flatMap((change) => change(running, target) ?? []);
 
@@ -43,7 +46,7 @@ const short = (schematic: string): string => schematic.slice(0, 12);
 const imageChange: Change = (running, { image, schematic }) => {
   const own = ownInstallerOf(running);
   const next = schematic === null ? `the installer ${repositoryOf(image)}` : `the Image Factory's schematic ${short(schematic)}`;
-  // The image is evidence, and the configuration may be out of date.
+  // Check the running image first, because the machine's configuration may be out of date.
   if (running.schematic !== null && running.schematic !== schematic)
     return `its schematic ${short(running.schematic)} is replaced by ${next}`;
   if (own !== undefined) return own === repositoryOf(image) ? undefined : `its own installer ${own} is replaced by ${next}`;
@@ -58,7 +61,7 @@ const extensionsChange: Change = (running, target) => {
     return isUnsure ? `it may lose ${extensionsIn(extensions)}: lightsout.yaml does not list those of the new image` : undefined;
   }
   const next = target.extensions.map((name) => name.replace(/^.*\//, ""));
-  // The Factory's name of an extension may be longer or shorter than the name that it gives itself.
+  // An extension's name in the Image Factory may be longer or shorter than the name that the extension reports.
   const stays = (name: string) => next.some((one) => one === name || (isSameImage && (one.startsWith(name) || name.startsWith(one))));
   const lost = extensions.filter((name) => !stays(name));
   return lost.length > 0 ? `it loses ${extensionsIn(lost)}` : undefined;
@@ -69,7 +72,7 @@ const extensionsIn = (names: readonly string[]): string => `the ${plural(names.l
 const platformChange: Change = ({ installer, platform }, target) => {
   if (target.platform === undefined) return undefined;
   if (platform !== undefined && platform !== target.platform) return `its platform changes from ${platform} to ${target.platform}`;
-  // `metal` is what a configuration has unless somebody chose.
+  // `metal` is the default in a configuration, so it does not show that somebody chose that platform.
   const configured = factoryInstallerIn(installer)?.platform ?? "metal";
   if (configured === "metal" || configured === target.platform) return undefined;
   return `its configuration names the installer for ${configured}, and it gets the one for ${target.platform}`;
@@ -83,7 +86,7 @@ const registryChange: Change = ({ factory, installer }, { image }) => {
   return `its installer comes from ${next} instead of ${now}`;
 };
 
-/** What neither the machine nor lightsout.yaml has said. */
+/** Describes the properties that are known neither from the machine nor from lightsout.yaml. */
 export function unknownOf(running: Build | undefined, stated: Stated): string[] {
   if (!running) return ["what it has run is not known, so it keeps nothing that lightsout.yaml does not declare"];
   const isKnown = (running.secureBoot ?? stated.secureBoot ?? factoryInstallerIn(running.installer)) !== undefined;

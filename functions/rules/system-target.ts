@@ -6,18 +6,18 @@ import { changesOf, hasSecureBoot, isSigned, ownInstallerOf, type SystemTarget, 
 /** What an upgrade or a rebuild would install, and what the machine would lose or gain by it. */
 export type SystemPlan = {
   readonly target: SystemTarget;
-  /** What the target removes or changes besides the version, in words. Each needs a person's yes. */
+  /** Descriptions of what the target removes or changes besides the version. Each change needs approval. */
   readonly changes: readonly string[];
-  /** What could not be read and is not declared, in words. The target has the default for it. */
+  /** Descriptions of the properties that could not be read and are not declared. The target uses the defaults for them. */
   readonly unknown: readonly string[];
-  /** It needs an installation, even if its version and schematic stay. */
+  /** The target is for another platform, so it must be installed even if the version and the schematic stay the same. */
   readonly isOtherPlatform?: true;
-  /** Why the target must not be installed, whatever a person says. */
+  /** Why the target must not be installed, even with approval. */
   readonly refusal?: { readonly why: string; readonly hint: string };
 };
 
 /**
- * Chooses the system for a machine: what lightsout.yaml says by name, and for all else what the machine runs.
+ * Chooses the system for a machine. Settings that are explicit in lightsout.yaml win, and all others are kept as the machine runs them.
  *
  * @param running `undefined` if the machine was never seen
  */
@@ -35,7 +35,10 @@ export function planSystem(running: Build | undefined, declared: Declared, versi
   };
 }
 
-/** A port of another program may not say what is stated. Then the name of its installer does. */
+/**
+ * The settings that are explicitly declared. A third-party port may omit `stated`, in which case they are derived from the installer's
+ * name.
+ */
 export function statedIn({ extensions, installer, installerOf, schematic, stated }: Declared): Stated {
   if (stated) return stated;
   const named = factoryInstallerIn(installer);
@@ -49,7 +52,10 @@ export function statedIn({ extensions, installer, installerOf, schematic, stated
   };
 }
 
-/** A machine's registry, unless that is the public one. Its configuration may name a mirror, or still the default; its image names the factory. */
+/**
+ * The registry of the machine's installer; `undefined` for the public Image Factory. Two sources are checked: the machine's configuration
+ * may name a mirror or still the default, and its image names the factory that built it.
+ */
 export const registryOf = (running: Build | undefined): string | undefined =>
   [factoryInstallerIn(running?.installer)?.registry, running?.factory].find((one) => one !== undefined && one !== publicFactory);
 

@@ -4,7 +4,7 @@ import type { BootError, EtcdStatus, MachineStatus, TalosService } from "#adapte
 /** What Talos reports about its boot and its services. */
 export interface TalosHealth {
   readonly status: MachineStatus;
-  /** Only those that have failed, or must run and do not. */
+  /** Only the services that have failed, or that must run and do not. */
   readonly services: readonly TalosService[];
   /** The other services that an unfinished boot waits for. */
   readonly pending?: readonly TalosService[];
@@ -19,11 +19,11 @@ export interface TalosHealth {
 export interface Misconfiguration {
   /** The name of the task, volume or service. */
   readonly subject: string;
-  /** Quotes Talos. */
+  /** The error, including the message from Talos. */
   readonly error: string;
 }
 
-/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
+/** Talos reports a crashing service as `Waiting` between two attempts to start it (Talos's system/runner/restart). */
 export const hasCrashed = (service: TalosService | undefined): boolean =>
   service?.state === "Failed" || (service?.state === "Waiting" && service.message?.startsWith("Error running") === true);
 
@@ -32,7 +32,7 @@ export const serviceText = ({ message, name, state }: TalosService): string =>
 
 export const bootErrorText = ({ message, name, source }: BootError): string => `${source} ${name} failed: ${message}`;
 
-/** Why a member that answers is not healthy; `undefined` if it is. */
+/** Why an etcd member that responds is not healthy; `undefined` if it is healthy. */
 export function memberFault({ errors, leader, learner }: Pick<EtcdStatus, "errors" | "leader" | "learner">): string | undefined {
   if (errors.length > 0) return `etcd reports: ${errors.join(", ")}`;
   if (leader === undefined) return "etcd has no leader";
@@ -50,7 +50,7 @@ export function misconfigurationOf({ bootErrors = [], pending = [], services = [
   const error = bootErrors.find(({ isConfiguration }) => isConfiguration);
   if (error) return { subject: error.name, error: bootErrorText(error) };
   const rejecting = services.find(({ message = "", name }) => ["kubelet", "etcd"].includes(name) && rejectsConfiguration.test(message));
-  // An extension does not explain why another service has failed.
+  // An extension that lacks its configuration does not explain other failures, so it counts only if nothing else has failed.
   const isOnlyFault = services.length === 0 && bootErrors.length === 0;
   const service = rejecting ?? (isOnlyFault ? pending.find(({ message }) => message === lacksConfiguration) : undefined);
   return service && { subject: service.name, error: serviceText(service) };
@@ -79,7 +79,7 @@ export function talosFault(health: TalosHealth): string | undefined {
 export const correctionAdvice = (machine: string, isDeclared: boolean): string =>
   `Correct the machine configuration, then run ${isDeclared ? `lightsout config apply ${machine}` : "talosctl apply-config"}`;
 
-/** A program that rejects an argument repeats its value, which may be a secret, in the rest of its line. */
+/** Hides argument values in an error message. A program that rejects an argument prints its value, which may be a secret. */
 export const hideArgumentValues = (message: string): string =>
   message
     .replace(/(invalid (?:argument|(?:boolean )?value)):? (?:.* for (?:flag )?\\*"?(-[\w-]+))?.*/is, "$1 (hidden) $2")

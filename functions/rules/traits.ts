@@ -13,7 +13,7 @@ export type RunbookId =
   | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"
   | "scale-up" | "sleep" | "untaint" | "upgrade" | "wake";
 
-/** What a run does to its subject: while it runs, when it has succeeded, and when it had nothing to do. */
+/** Phrases for what a run does to its subject: while the run works, when it has succeeded, and when it had nothing to do. */
 type Phrases = readonly [doing: string, done: string, notDone: string];
 
 /** The phrases "is being …", "was …" and "was not …". */
@@ -36,27 +36,27 @@ export interface DisplayTraits {
 interface RequestTraits {
   /** `waits`: a run starts only outside quiet hours, unless it was requested with `--now`. */
   readonly quietHours: "waits" | "ignores";
-  /** Whether it may restart one of only two control planes after `--confirm`. The machine must return with its data. */
+  /** Whether a run may restart one of only two control planes after `--confirm`. The machine must return with its data. */
   readonly mayRestartOneOfTwo: boolean;
-  /** What happens to a run when the run that started it stops waiting. `cancel` if nobody would expect it days later. */
+  /** What happens to a child run when its parent stops waiting. Choose `cancel` if nobody would expect the child to act days later. */
   readonly ifParentTimesOut: "cancel" | "continue";
-  /** It powers a machine on only to wake it before the actual work. */
+  /** The runbook powers a machine on only to wake it before the actual work. */
   readonly wakesFirst?: boolean;
-  /** It power-cycles a machine whose reboot hangs. That counts as the one power cycle for the failure. */
+  /** The runbook power-cycles a machine whose reboot hangs. That counts as the one power cycle that is allowed per failure. */
   readonly cyclesIfRebootHangs?: boolean;
 }
 
 /** The traits of a runbook that acts, and therefore claims its machine. */
 export interface ActingTraits extends RequestTraits, DisplayTraits {
-  /** A run that works on the `machine` may at any time take it over from one that only changes `cluster-records`. */
+  /** A run that works on the `machine` may at any time take the machine over from a run that only changes `cluster-records`. */
   readonly worksOn: "machine" | "cluster-records";
-  /** The other runbooks from which it may take over at any time. The conditional rules are in precedence.ts. */
+  /** The runbooks from which this runbook may take a machine over at any time. The conditional rules are in precedence.ts. */
   readonly takesOverFrom: readonly RunbookId[];
 }
 
 /** The traits of a runbook that does not act. */
 export interface NonActingTraits extends DisplayTraits {
-  /** Whether it starts child runs and waits for them. An interrupted run then waits for its children before it ends. */
+  /** Whether the runbook starts child runs and waits for them. An interrupted run then waits for its children before it ends. */
   readonly startsRuns: boolean;
 }
 
@@ -84,15 +84,15 @@ export const isRunbook = (spec: FunctionWithTraits): boolean => !spec.own && tra
 export type TraitsById = (id: string) => Traits;
 
 export function traitsById(functions: readonly FunctionSpec[]): TraitsById {
-  // A site's replacement may do anything or nothing, so the runbook's phrases would claim too much.
+  // A site's replacement may behave differently, so the phrases of the built-in runbook could be untrue.
   const withoutPhrases = ({ phrases: _, ...traits }: Traits): Traits => traits;
   const known = new Map(functions.map((spec) => [spec.id, spec.own ? withoutPhrases(traitsOf(spec)) : traitsOf(spec)]));
   return (id) => known.get(id) ?? defaultTraits;
 }
 
 /**
- * The traits of a site's function. A replacement inherits all traits. Any other function on a built-in event gets only those of the
- * request, and a function that shares only its id with a runbook gets none.
+ * The traits of a site's function. A replacement of a runbook inherits all of that runbook's traits. Any other function on a built-in event
+ * gets only the `RequestTraits`, and a function that shares only its id with a runbook gets none.
  */
 export function inheritedTraits({ id, on }: FunctionSpec, runbooks: readonly FunctionSpec[]): Traits {
   const runbook = runbooks.find((one) => one.on === on);

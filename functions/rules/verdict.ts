@@ -1,15 +1,16 @@
 import type { ActIntent, Guard, Verdict } from "#events";
 import type { GuardName, ReasonKey } from "../readiness/rules/reasons.ts";
 
-/** A guard's verdict, which may be a question to a person. */
+/** A guard's verdict, which may be an approval request. */
 export type AnswerOrQuestion = Omit<Verdict, "guard">;
 
-/** A verdict that asks nobody. */
+/** A verdict that is not an approval request. */
 export type Answer = Omit<AnswerOrQuestion, "says"> & { readonly says: Exclude<Verdict["says"], "ask"> };
 
 /**
- * A guard whose objections have a class in the table of reasons. If it can ask, it must say whether its questions are withdrawn when
- * their reason ends. Choose `false` if time alone would turn an unanswered question into permission.
+ * A guard whose objections have a class in readiness/rules/reasons.ts. A guard that can ask for approval must declare whether its approval
+ * requests are withdrawn when their reason ends. Choose `false` if the passing of time alone would otherwise let the action proceed without
+ * approval.
  */
 export type BuiltinGuard = Omit<Guard, "check"> & { readonly name: GuardName } & (
     | { check(intent: ActIntent): Promise<Answer> }

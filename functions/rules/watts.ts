@@ -1,12 +1,12 @@
 import { listed } from "#events";
 
-/** The most that all machines, and those of one rack, may draw together. */
+/** The power caps in watts: for all machines together, and for each rack. */
 export interface WattsLimits {
   readonly limit?: number | undefined;
   readonly perRack?: number | undefined;
 }
 
-/** A machine as the limits count it. */
+/** The facts about a machine that the power caps need. */
 export interface Drawing {
   readonly name: string;
   readonly rack?: string | undefined;
@@ -16,10 +16,10 @@ export interface Drawing {
   readonly isOn: boolean;
 }
 
-/** The least that a machine counts as if no draw is known in its pool. */
+/** The minimum draw in watts that is assumed for a machine if no draw is known in its pool. */
 const assumed = 1000;
 
-/** The most that a machine draws: the larger of what is declared and what was measured. */
+/** A machine's peak draw: the larger of the declared and the measured value. */
 export const peakWatts = (declared: number | undefined, measured: number | undefined): number | undefined =>
   Math.max(declared ?? 0, measured ?? 0) || undefined;
 
@@ -28,15 +28,15 @@ interface Sum {
   watts: number;
   /** The machines whose draw is unknown. */
   readonly guessed: string[];
-  /** Kept, because listing them sorts them. */
+  /** `guessed` as text. It is cached because `listed` sorts the names. */
   guessedText?: string | undefined;
 }
 
-/** What the machines that are on may draw together. */
+/** The total peak draw of the machines that are on, checked against the power caps. */
 export interface WattsTally {
-  /** Why the machine does not fit beside the other machines that are on. */
+  /** Why the machine would exceed a power cap together with the other machines that are on; `undefined` if it fits. */
   vetoOf(machine: string): string | undefined;
-  /** Like `vetoOf`, but a machine that is on always fits, and one that fits counts as on from then on. */
+  /** Like `vetoOf`, but a machine that is already on always fits, and a machine that fits is counted as on in later calls. */
   admit(machine: string): string | undefined;
 }
 
@@ -45,8 +45,8 @@ export const createWattsBudget = (limits: WattsLimits | undefined, machines: rea
   createWattsTally(limits, machines).admit;
 
 /**
- * A machine whose draw is unknown counts as the largest of its pool; if that is unknown too, as the largest of all, and at least as
- * 1,000 W. Machines without a rack count as one rack.
+ * A machine whose draw is unknown is counted with the largest draw in its pool. If that is unknown too, the largest draw of all machines is
+ * used, and at least 1,000 W. Machines without a rack count as one rack.
  */
 export function createWattsTally(limits: WattsLimits | undefined, machines: readonly Drawing[]): WattsTally {
   const byName = new Map(machines.map((machine) => [machine.name, machine]));

@@ -11,20 +11,20 @@ export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean =>
 /** Whether one of the machine's outlets is known to have no meter. */
 export const lacksMeter = ({ mains = [] }: Pick<Machine, "mains">): boolean => mains.some(({ isUnmetered }) => isUnmetered);
 
-/** Whether the machine's `bmc` can ask only an operating system with its maker's agent to shut down. */
+/** Whether the machine's `bmc` can request a shutdown only if the operating system runs the vendor's agent. */
 export const needsAgent = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can?.includes("needs-agent") === true;
 
-/** What is known about the ways to switch a machine, beyond its configuration. */
+/** What is known about a machine's power methods, beyond its configuration. */
 export interface WayFacts {
-  /** What its `bmc` has said that it can do; `undefined` if it has not been read. */
+  /** The capabilities that the machine's `bmc` has reported; `undefined` if it has not been read. */
   readonly can: Iterable<string> | undefined;
-  /** Whether a drill has shown that these outlets feed it; absent if its drills cannot be read. */
+  /** Whether a drill has shown that the configured outlets feed the machine; absent if its drills cannot be read. */
   readonly outletsProven?: boolean;
-  /** Whether it started at that drill when its mains returned. */
+  /** Whether the machine started during that drill when its outlets were turned back on. */
   readonly startsWithMains?: boolean;
 }
 
-/** What each way to switch a machine can do and prove, and its limits. Empty if only a person can switch the machine. */
+/** What each of a machine's power methods can do and prove, and its limits. Empty if the machine can only be powered on and off by hand. */
 export function waysOf({ bmc, mains }: Pick<Machine, "bmc" | "mains">, facts: WayFacts): Way[] {
   const ofBmc = bmc ? [bmcWay(bmc, facts.can)] : [];
   return mains ? [...ofBmc, mainsWay(mains, facts)] : ofBmc;
@@ -43,7 +43,7 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
   const has = told instanceof Set ? told : new Set(told ?? atMost);
   const can = acts.filter(([capability]) => has.has(capability)).map(([, text]) => text);
   const [cuts, provesOff, identifies] = [has.has("off"), has.has("prove-off"), has.has("identity")];
-  // Devices of one kind differ, so one that has not answered is not believed to prove anything.
+  // Devices of the same kind differ in what they support, so assume that a device proves nothing until it has been read.
   if (told === undefined && (cuts || has.size === 0))
     return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
   return {

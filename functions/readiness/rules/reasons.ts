@@ -5,7 +5,7 @@ const minutes = 60_000;
 
 /** The problem that lists serving machines with a fault. */
 export interface Report {
-  /** Follows the names of the machines. */
+  /** The text that follows the names of the machines. */
   readonly what: string;
   readonly hands?: string;
   /** How long the fault must last before it is listed. Default 5 minutes. */
@@ -18,7 +18,7 @@ type Reported = Report | "elsewhere";
 export type Reason =
   | { readonly class: Extract<ReadinessClass, "chosen" | "limit"> }
   | { readonly class: "fault"; readonly report: Reported }
-  /** It becomes a fault when it has lasted for `withinMs`. */
+  /** A wait becomes a fault when it has lasted for `withinMs`. */
   | { readonly class: "wait"; readonly withinMs: number; readonly report: Reported };
 
 const chosen: Reason = { class: "chosen" };
@@ -119,10 +119,10 @@ export const reasons = {
     hands: "Find out why machines were restarted so often. If that is expected, raise guards.budget in lightsout.yaml",
     afterMs: minutes,
   }),
-  // Later than the problems of the etcd controller, which name the member and replace this one.
+  // Reported later than the problems of the etcd controller, which name the member and replace this problem.
   quorum: fault({ what: "cannot be recovered: etcd could lose its quorum", afterMs: 12 * minutes }),
   "etcd-alarm": fault("elsewhere"),
-  // A person paused it, but a pause has no end, and is listed as a problem from its start.
+  // An operator paused the function on purpose, but a pause never expires, so it is listed as a problem from the start.
   paused: fault("elsewhere"),
   "function-disabled": fault("elsewhere"),
   kubeconfig: fault("elsewhere"),
