@@ -103,7 +103,9 @@ export function createRestrictions(options: {
   clock?: Clock;
 }): MachineRestrictions {
   const { inventory, now, store } = options;
-  const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store, options.clock)];
+  const claims = createClaims(store);
+  const ledger = createLedger(store);
+  const settings = createSettings(store, options.clock);
   return {
     trials: createTrials(store),
     removals: createRemovals(store, settings, now),

@@ -74,7 +74,8 @@ export function burstGuard(options: {
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is being recovered first (run ${run})`, behind: run };
     const { entries } = await readJournal(store, summary.subject);
-    const [start, end] = [entries[0], entries.at(-1)];
+    const start = entries[0];
+    const end = entries.at(-1);
     // That run belongs to an earlier loss of the machine.
     const loss = start?.is === "started" ? incidentOf(start.event) : undefined;
     if (loss !== undefined && loss !== other.id) return undefined;

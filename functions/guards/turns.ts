@@ -102,7 +102,8 @@ export function turnsGuard(
     concerns,
     async preview(intent) {
       if (!concerns(intent)) return exempt;
-      const [turns, limit] = [await turnsBeside(intent.machine), limitOf(intent.machine)];
+      const turns = await turnsBeside(intent.machine);
+      const limit = limitOf(intent.machine);
       const ended = await endedAmong(turns, limit);
       const active = turns.filter((turn) => !ended.has(idOf(turn)));
       return judge(active, intent, limit);

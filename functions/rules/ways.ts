@@ -42,7 +42,9 @@ const those = (...texts: readonly (string | false | undefined)[]): string[] => t
 function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: WayFacts["can"]): Way {
   const has = told instanceof Set ? told : new Set(told ?? atMost);
   const can = acts.filter(([capability]) => has.has(capability)).map(([, text]) => text);
-  const [cuts, provesOff, identifies] = [has.has("off"), has.has("prove-off"), has.has("identity")];
+  const cuts = has.has("off");
+  const provesOff = has.has("prove-off");
+  const identifies = has.has("identity");
   // Devices of the same kind differ in what they support, so assume that a device proves nothing until it has been read.
   if (told === undefined && (cuts || has.size === 0))
     return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
