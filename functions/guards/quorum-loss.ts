@@ -189,7 +189,10 @@ function whyUnconfirmed({ withApi, withoutApi }: WorkersSeen): string {
 const isAnswering = (name: string, { members }: QuorumSeen): boolean =>
   members.some(({ is, machine }) => machine === name && is === "answering");
 
-/** Whether a restarted machine may still bring quorum back: it boots, its etcd starts, or a majority is up and has yet to elect a leader. */
+/**
+ * Whether a restarted machine may still bring quorum back: it is booting, its etcd member is starting, or a majority is up and has yet to
+ * elect a leader.
+ */
 function mayRestoreQuorum({ machine, until }: Restart, seen: QuorumSeen, { members }: ApiOutage, now: number): boolean {
   if (!isAnswering(machine, seen)) return now < until;
   if (members[machine]?.is !== "answering" || !members[machine].hasLasted) return true;
