@@ -3,10 +3,10 @@ import type { MachineChecks } from "./records.ts";
 
 /** One problem for each check that has failed, and one for each that has no result. */
 export function checkProblems(records: readonly MachineChecks[]): Problem[] {
-  const found = records
+  const notPassed = records
     .flatMap(({ machine, results }) => results.filter(({ is }) => is !== "passed").map((result) => ({ ...result, machine })))
     .sort((one, other) => one.machine.localeCompare(other.machine));
-  return [...Map.groupBy(found, ({ is, name }) => `${is} ${name}`).values()].flatMap((group): Problem[] => {
+  return [...Map.groupBy(notPassed, ({ is, name }) => `${is} ${name}`).values()].flatMap((group): Problem[] => {
     const [first] = group;
     if (!first) return [];
     const { is, machine, name, seen } = first;

@@ -1,10 +1,10 @@
 import type { CheckState, JobName } from "#adapters/checks/port.ts";
 import { type EventStore, machineRecord } from "#events";
 
-/** The checks of one machine that run while nobody watches, in the bucket `seen`. */
+/** The state of one machine's unattended checks, stored in the bucket `seen`. */
 export interface MachineChecks {
   readonly machine: string;
-  /** Only a check with `when: [idle]`. */
+  /** The check that is running now. Only checks with `when: [idle]` are recorded here. */
   readonly running?: RunningCheck;
   /** The last result of each check. */
   readonly results: readonly CheckResult[];

@@ -1,6 +1,6 @@
 import { isDecidedByPerson, type Json, type Step } from "#events";
 
-/** A question about facts that may change while a person thinks about it. */
+/** An approval request about facts that may change while the request is open. */
 export interface Question<Facts extends Json> {
   /** The names of the step that reads the facts, and of the step that asks. */
   readonly steps: { readonly read: string; readonly ask: string };
@@ -8,13 +8,13 @@ export interface Question<Facts extends Json> {
   ask(facts: Facts, name: string): Promise<{ readonly by: string }>;
   /** Whether an approval of `shown` also covers `now`. */
   covers(shown: Facts, now: Facts): boolean;
-  /** Whether these facts need no approval. After a withdrawn question, any others are asked about again. */
+  /** Whether these facts need no approval. If the request was withdrawn and the facts still need approval, the operator is asked again. */
   needsNoApproval?(now: Facts): boolean;
 }
 
 /**
- * Asks a person, and reads the facts again afterwards, because it may take them hours to answer. If something else is there by then, they
- * are asked again. Returns what they have agreed to, as it is now.
+ * Asks an operator for approval, and reads the facts again afterwards, because the answer may take hours. If the approval does not cover
+ * the new facts, the operator is asked again. Returns the approved facts in their current state.
  *
  * @param found the facts, if they were read already
  */

@@ -10,9 +10,10 @@ import { cephBlocklistStep } from "../rules/journals.ts";
 export async function untilCephUnblocks(machine: string, step: Step, ports: Pick<PublicPorts, "cluster" | "restrictions">): Promise<void> {
   // A site's function that calls a public fragment may lack the port.
   const fences = ports.restrictions?.fences;
-  // Read outside a step, so that other uncordons record none. A replay may skip the wait: no later step depends on it.
+  // This is read outside a step, so that the uncordon of a machine that is not blocklisted adds no step to the journal. A replay may then
+  // skip the wait, which is safe because no later step depends on it.
   if (!fences || !(await fences.isBlocklisted(machine).catch(() => true))) return;
-  // A machine that is lost again must not wait for its next recovery.
+  // Stop waiting if the machine becomes unresponsive again, so that this wait does not delay its next recovery.
   const isOver = async (signal: AbortSignal): Promise<boolean> =>
     !(await fences.isBlocklisted(machine)) || (await ports.cluster.node(machine, signal))?.ready === "unknown";
   await step.until(cephBlocklistStep, isOver, {

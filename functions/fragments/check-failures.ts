@@ -7,7 +7,7 @@ import { outageAttempts } from "./steps.ts";
 
 type Failure = CheckState & { readonly name: string };
 
-/** The first check that fails, or else the first without a result. */
+/** Runs the checks that are due. Returns the first check that fails, or else the first that has no result. */
 export async function findFailure(
   machine: string,
   checks: readonly Check[],
@@ -30,7 +30,10 @@ export async function findFailure(
   return unstarted;
 }
 
-/** Nobody watches an automatic run, so its result must become a problem. A pass in `lightsout check` ends that problem. */
+/**
+ * Whether a result is stored. No operator watches an automatic run, so its failed checks must be reported as problems. A pass in `lightsout
+ * check` is stored because it ends such a problem.
+ */
 const isRecorded = (when: CheckOccasion | "order", { is, notStarted }: CheckState): boolean =>
   when === "recovery" || (when === "repair" && notStarted === true) || (when === "order" && is === "passed");
 

@@ -3,26 +3,28 @@ import type { Ports } from "../define.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { sleepNow } from "./sleeper.ts";
 
-/** What to do after a blackout, as shown to a person. */
+/** The plan for starting the site after a blackout, as it is shown to an operator. */
 export type ColdPlan = {
   /** Machines that are off, or whose BMC does not answer yet. */
   readonly stages: readonly { readonly name: string; readonly machines: readonly string[]; readonly etcd: boolean }[];
-  /** Sleepers that are off. They come last, so that the others get the watts first. Absent if there are none. */
+  /**
+   * Sleeping machines that are off. They start last, so that the other machines get the available power first. Absent if there are none.
+   */
   readonly asleep?: readonly string[];
   /** The machines of the stages that were shut down to save battery. Absent if there are none. */
   readonly shutDown?: readonly string[];
   readonly on: readonly string[];
   /** The machines that are left alone, and why. */
   readonly left: { readonly [machine: string]: string };
-  /** Those of them that are off, and wait for their UPS. Absent if there are none. */
+  /** The machines in `left` that are off and wait for their UPS. Absent if there are none. */
   readonly onBattery?: readonly string[];
-  /** Those of them that only a person can power on. Absent if there are none. */
+  /** The machines in `left` that must be powered on manually. Absent if there are none. */
   readonly manual?: readonly string[];
-  /** The machines to start that a parked run claims. Absent if there are none. */
+  /** The machines to start that are claimed by a parked run. Absent if there are none. */
   readonly paused?: readonly string[];
 };
 
-/** Finds the machines that are off and may be switched on, in the order in which they come back. */
+/** Finds the machines that are off and may be powered on, in the order in which they are started. */
 export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<ColdPlan> {
   const machines = ports.inventory.machines();
   const found = new Map(await Promise.all(machines.map(async ({ name }) => [name, await stateOf(name, ports, signal)] as const)));
@@ -61,14 +63,14 @@ export async function stateOf(machine: string, ports: Ports, signal: AbortSignal
   return battery === undefined ? power : { is: "on-battery", why: battery };
 }
 
-/** The power of the machine, whatever restricts it. */
+/** The power state of the machine, regardless of holds and other restrictions. */
 export async function powerOf(machine: string, ports: Ports, signal: AbortSignal): Promise<PowerAtStart> {
   try {
     const { raw, state } = await ports.power.of(machine).state(signal);
     return { is: state === "on" ? "on" : "off", why: `power ${raw}` };
   } catch (error) {
     if (error instanceof UnsupportedError) return { is: "left", why: `${explain(error)}: power it on manually`, isManual: true };
-    // After a blackout the BMCs have to start too.
+    // After a blackout the BMCs have to start too, so a machine with an unresponsive BMC counts as off.
     if (error instanceof DeviceError) return { is: "off", why: explain(error) };
     throw error;
   }

@@ -5,10 +5,11 @@ import { cordoning, uncordon } from "./service.ts";
 type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 
 /**
- * Cordons a machine that is about to be fenced, or continues without the cordon if the API rejects it. The pod of a dead admission webhook
- * may be on this very machine, and then only the restart helps.
+ * Cordons a machine that is about to be fenced, or continues without the cordon if the API rejects it. The rejection may come from a failed
+ * admission webhook whose pod is on this same machine, and then only the restart helps.
  *
- * An API that stores nothing, as when etcd is full, is waited for: no lease could show that the cut has hit the right machine.
+ * If the API accepts no writes at all, for example because etcd is full, the run waits. Without lease renewals, it could not verify that it
+ * has forced off the right machine.
  */
 export async function cordonLost(machine: string, step: Step, ports: CordonPorts): Promise<void> {
   const act = { ...cordoning(machine, step, ports), mayFail: true };

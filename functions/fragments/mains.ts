@@ -20,20 +20,20 @@ import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { type HowToCut, restoreMains, switchOutletsOff } from "./outlets.ts";
 import type { Adapt } from "./steps.ts";
 
-// A cut goes one way down: `cutMains` orders and checks it, outlets.ts switches, and probes/ reads.
+// Turning outlets off has three layers: `cutMains` coordinates and verifies it, outlets.ts switches the outlets, and probes/ only reads.
 
 /** The ports that are needed to switch outlets off. */
 export type PowerCutPorts = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
 
-/** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
+/** A power supply keeps a BMC running for many seconds after the outlets are off, and Intel AMT needs half a minute without power. */
 const bmcDrainedMs = 30_000;
 
-/** Its `plan` is added to the outlets. */
+/** Further fields of the approval request. `plan` is merged into the plan that lists the outlets. */
 type MoreOfQuestion = Pick<BuiltinApproval, "needless" | "doneWhenOvertaken"> & { readonly plan?: Readonly<Record<string, Json>> };
 
 /**
- * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard
- * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
+ * Asks an operator whether the machine's outlets may be turned off. The approval request names the outlets and any concerns about them, so
+ * the guard `mains` does not ask again. Returns the plugs and PDUs that were approved.
  */
 export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: MoreOfQuestion) {
   const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
@@ -47,23 +47,23 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
   return { outlets, ...(await step.approve(cutQuestion, { ask: text, within: "24h", ...more, plan })) };
 }
 
-/** What a cut has shown. */
+/** What was observed when a machine's outlets were turned off. */
 export interface Cut extends ActOutcome {
   /**
-   * The machine's drill has proven the outlets, their meters or its BMC confirm the cut, and nothing contradicts it. Only then may its
-   * storage be taken from it: a machine that is cut off from the network is just as silent with its cord in another plug.
+   * True if a drill has verified the outlets, their meters or the BMC confirm the power loss, and nothing contradicts it. Only then may the
+   * machine's storage be released: a machine that has lost its network, and whose cable is in another outlet, is just as unresponsive.
    */
   readonly isProof: boolean;
-  /** Its BMC answers without mains: it has a supply of its own, or the machine has one more than is configured. */
+  /** The BMC responds while the outlets are off: it has its own power supply, or the machine has a supply that is not configured. */
   readonly bmcAnswers?: boolean;
-  /** The cluster answered immediately before the cut, and not after it. */
+  /** The cluster responded immediately before the outlets were turned off, but not afterwards. */
   readonly lostCluster?: boolean;
 }
 
 /**
- * Cuts all outlets of a machine, waits until it has lost its charge, and checks that this machine, and no other, has lost its power. If an
- * outlet fails, a guard refuses or a check does not hold, the outlets are switched on again and the run ends. Otherwise they stay off until
- * `restoreMains`, and the mark `no-mains` says so.
+ * Turns off all outlets of a machine, waits until it has lost its charge, and checks that this machine, and no other, has lost power. If an
+ * outlet fails, a guard refuses or a check fails, the outlets are turned on again and the run ends. Otherwise they stay off until
+ * `restoreMains`, which the pending cleanup `no-mains` records.
  */
 export async function cutMains(
   machine: string,
@@ -79,8 +79,8 @@ export async function cutMains(
     attempts: 8,
     timeout: "1m",
   });
-  // A guard may delay the cut for hours, so this is read immediately before it. It stays `null` on a worker that takes the run over after
-  // the cut.
+  // A guard may delay the action for hours, so this is read immediately before the outlets are turned off. It stays `null` on a Lightsout
+  // instance that takes the run over after that.
   let seen: BeforeCut | null = null;
   const looking = (act: Act): Act => ({
     ...act,
@@ -110,7 +110,10 @@ export async function cutMains(
   return { ...outcome, ...checked };
 }
 
-/** Records a revival before its last outlet is turned off, so that no later run repeats the cut, however this one ends. */
+/**
+ * Records a revival (a power cycle at the outlets to restart an unresponsive BMC) before the last outlet is turned off, so that no later
+ * run repeats it, however this run ends.
+ */
 const notingRevival =
   (machine: string, step: Step, ports: PowerCutPorts): Adapt =>
   (act) => {
@@ -132,7 +135,10 @@ const notingRevival =
     };
   };
 
-/** Withdraws that record if the machine has evidently kept its power: an outlet is still on or delivers power, or the machine responds. */
+/**
+ * Removes the record of the revival if the machine has evidently kept its power: an outlet is still on or delivers power, or the machine
+ * responds.
+ */
 async function withdrawRevivalIfPowered(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const withdraw = async (signal: AbortSignal): Promise<void> => {
     if ((await lookWithoutMains(machine, ports, signal)).hasPower) await ports.restrictions.setRevival(machine, undefined);
@@ -142,7 +148,7 @@ async function withdrawRevivalIfPowered(machine: string, step: Step, ports: Powe
 
 async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
   const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
-    // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
+    // A Node stays Ready for some seconds after its machine has lost power, so even a late reading may still list a Node that was hit.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(onDeviceFailure(null)));
     const renewals = others && (await leasesOf(others, ports, signal).catch(onDeviceFailure(null)));
     return { draws: before?.draws ?? false, hadCluster: others !== null, renewals };
@@ -169,7 +175,7 @@ async function checkCut(machine: string, before: BeforeCut | null, isRevival: bo
     });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
-  // The silence of a BMC that answered before the cut confirms the cut.
+  // The power loss is confirmed if the meters showed a load before, or if a BMC that responded before has stopped responding.
   const isConfirmed = draws || (!isRevival && !isCutByOutlets(facts) && !bmcAnswers);
   return { bmcAnswers, isProof: isProven && isConfirmed && isAlone, lostCluster: hadCluster && !isAlone };
 }

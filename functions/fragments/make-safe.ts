@@ -28,7 +28,7 @@ import { runningNow, runsTarget } from "./talos.ts";
 
 type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
 
-/** Makes runs safe whose journals cannot be replayed, with what their functions declare in `ifInterrupted`. */
+/** Brings runs whose journals cannot be replayed to a safe end, as their functions declare in `ifInterrupted`. */
 export function createMakeSafe(ports: Ports): MakeSafe {
   const withPorts = (run: Interrupted): Run => ({
     ...run,
@@ -47,7 +47,10 @@ export function createMakeSafe(ports: Ports): MakeSafe {
   };
 }
 
-/** A run that has only repeated somebody else's order to an outlet has set no mark, and has not cut its machine. */
+/**
+ * The run's actions, without `mains-off` if the run has no pending cleanup `no-mains`. Such a run only repeated the off command to an
+ * outlet that somebody else had turned off, so it has not removed the machine's power.
+ */
 function ownActs(acts: readonly PastAct[], entries: readonly Entry[]): readonly PastAct[] {
   const hasMark = entries.some((entry) => entry.is === "obliged" && entry.obligation.kind === "no-mains");
   return hasMark ? acts : acts.filter(({ verb }) => verb !== "mains-off");
@@ -57,10 +60,10 @@ function ownActs(acts: readonly PastAct[], entries: readonly Entry[]): readonly 
 export const startsRuns = (spec: FunctionSpec): boolean =>
   isRunbook(spec) ? traitsOf(spec).startsRuns === true : spec.acts.length === 0 && spec.uses.includes("childRuns");
 
-/** What a worker would do with an open run, as far as its journal shows. */
+/** What a Lightsout instance would do with an open run, as far as the run's journal shows. */
 export type Outlook = "goes-on" | "anew" | "follows-children" | "finishes" | "parks" | "stays-parked";
 
-/** What a worker with this function would do if it took the run over now. */
+/** What a Lightsout instance with this revision of the function would do if it took the run over now. */
 export function outlookOf(spec: FunctionSpec, entries: readonly Entry[]): Outlook {
   const { ifInterrupted } = spec;
   if (interruptionOf(entries) || whyNotReplayed(spec, entries) === undefined) return "goes-on";
@@ -87,13 +90,13 @@ async function conclude(run: Run): Promise<Sequel> {
     const now = await step.read("see whether it is as it was left", (signal) => powerOf(machine, ports, signal));
     if (now !== null && now !== leaves(last)) return { is: "park", why: `Somebody else has powered ${machine} ${now} in the meantime` };
   }
-  // A question may be open for a day, and the machine serves meanwhile, as it does in any new run.
+  // The restarted run may wait a day for approval. Uncordon the Node, so that the machine is in service meanwhile, as in any new run.
   const isOnlyCordoned = acts.at(-1)?.verb === "cordon" && (await step.read("see whose cordon it is", () => !step.left("cordon")?.run));
   if (isOnlyCordoned) await uncordon(machine, step, ports);
   return { is: "anew" };
 }
 
-/** The state in which an act leaves the power, where the BMC must show it. */
+/** The power state that the BMC must report after this action; `unknown` if the BMC need not show any. */
 const leaves = ({ verb }: PastAct): string => (verb === "power-on" ? "on" : switchesOff(verb) && verb !== "mains-off" ? "off" : "unknown");
 
 async function powerOf(machine: string, ports: Ports, signal: AbortSignal): Promise<"on" | "off" | null> {
@@ -101,7 +104,7 @@ async function powerOf(machine: string, ports: Ports, signal: AbortSignal): Prom
   return typeof status === "object" && (status.state === "on" || status.state === "off") ? status.state : null;
 }
 
-/** Tells the person who finds the run parked what its machine is like. */
+/** Describes the state of the machine for the operator who finds the run parked. */
 async function stateOf({ acts, machine, ports, step }: Run): Promise<{ readonly why?: string }> {
   const facts = await step.read("look at it", async (signal) => {
     const [power, arm] = await Promise.all([powerOf(machine, ports, signal), ports.netboot.arms.of(machine)]);
@@ -121,8 +124,8 @@ async function stateOf({ acts, machine, ports, step }: Run): Promise<{ readonly 
 const offForRestartMs = 120_000;
 
 /**
- * Whether a function that says nothing about interruptions has taken its machine down only to restart it. One that installs has not, nor
- * has one that waits for something while its machine is off: somebody may be working on it.
+ * Whether a function without `ifInterrupted` has taken its machine down only to restart it. That is not so if the function installs a
+ * system, or if the run waits for something while the machine is off, because somebody may be working on the machine.
  */
 function isInRestart({ acts: verbs, aim }: FunctionSpec, acts: readonly PastAct[], entries: readonly Entry[]): boolean {
   const down = acts.findLast(({ verb }) => takingDown.includes(verb));
@@ -135,8 +138,9 @@ function isInRestart({ acts: verbs, aim }: FunctionSpec, acts: readonly PastAct[
 }
 
 /**
- * Child runs make themselves safe. Their parent plans anew when they have ended, and goes past a failure only on a person's word.
- * A parent that declares that it begins anew does so at once: its children may be waiting for those that it has yet to start.
+ * Concludes an interrupted parent run. Its child runs make themselves safe. The parent plans again when they have ended, and continues
+ * after a failed child only if an operator says so. A parent whose `ifInterrupted` has no `finish` starts over immediately, because its
+ * children may be waiting for other children that it has not started yet.
  */
 async function concludeParent(run: Run): Promise<Sequel> {
   const { children, spec, step } = run;
@@ -157,7 +161,7 @@ async function concludeParent(run: Run): Promise<Sequel> {
   return await ((count > 0 ? finish(run) : undefined) ?? { is: "anew" });
 }
 
-/** A machine with the old Talos serves too, so only Talos itself can confirm that an upgrade is complete. */
+/** A machine is also Ready with the old Talos version, so only Talos itself can confirm that an upgrade is complete. */
 async function whyNotUpgraded({ event, machine, ports, spec, step }: Run, report: number): Promise<string | undefined> {
   if (event.type !== upgradeRequested.type || !spec.acts.includes("upgrade")) return undefined;
   const { version } = upgradeRequested.schema.parse(event.data);
@@ -173,7 +177,10 @@ async function whyNotUpgraded({ event, machine, ports, spec, step }: Run, report
   return `The upgrade is not complete: ${machine} runs Talos ${seen.running} ${difference}`;
 }
 
-/** The person's word is taken for the work, but a machine returns to service only when it is seen to serve. */
+/**
+ * Cleans up after an operator has reported that the run's work is done. The report is trusted, but the machine returns to service only
+ * after Lightsout has verified that it is back.
+ */
 async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
   if (spec.acts.length === 0 || spec.aim === "off") return;
   await clearNextStart(machine, step, ports);
@@ -181,7 +188,7 @@ async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
   const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !ports.cluster.absent;
   if (isMarked || mayHaveCordoned) {
     await proveReturned(machine, step, ports, null);
-    // A restored journal lacks a cordon from after the backup, but the Node names the run that has set it.
+    // A journal that was restored from a backup lacks a cordon that was set after the backup, but the Node names the run that set it.
     const release = (signal: AbortSignal) => ports.cluster.uncordon(machine, step.self, signal);
     await step.run("uncordon", release, { attempts: outageAttempts, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
   }

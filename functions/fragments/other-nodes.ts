@@ -5,15 +5,17 @@ import type { PublicPorts } from "../define.ts";
 type Watching = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 type Renewals = Readonly<Record<string, string>>;
 
-/** A node renews its lease every ten seconds. If it has not done so after this many checks, two seconds apart, it counts as silent. */
+/**
+ * A Node renews its lease every ten seconds. If it has not done so after this many checks, two seconds apart, it counts as unresponsive.
+ */
 const looksToRenew = 10;
 
 /**
- * Checks that no other node fell silent when the power was cut. If one did, the wrong machine may have been cut: nothing is tainted and
- * everything is frozen. Nodes that are meant to be away do not count. Returns false if the cluster does not answer, because then nobody can
- * tell.
+ * Checks that no other Node stopped renewing its lease when the machine was forced off. If one did, the wrong machine may have lost power,
+ * so no taint is set and the site is frozen. Nodes that are meant to be down do not count. Returns false if the cluster does not respond,
+ * because the check is then impossible.
  *
- * @param undo is called before the freeze, which would hold it back
+ * @param undo is called before the freeze, because the freeze would block its actions
  */
 export async function onlyItWentSilent(
   machine: string,
@@ -32,8 +34,8 @@ export async function onlyItWentSilent(
     return step.until(name, look, { every: "2s", within: "60s", countsOutages: true });
   };
   if (await renewed("every other node still renews its lease")) return true;
-  // Nodes renew their leases through the API. While the API is away no node can, so stale leases prove nothing. Once it answers, the nodes
-  // get time to renew them.
+  // Nodes renew their leases through the API, so stale leases prove nothing while the API is down. Once the API responds, the Nodes get
+  // time to renew them.
   const answers = async (signal: AbortSignal) => (await leasesOf([], ports, signal)) !== undefined;
   // One of the five minutes that the machine may stay off has passed already.
   if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;

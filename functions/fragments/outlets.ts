@@ -6,7 +6,7 @@ import { bmcAnswers, outletStates } from "../probes/mains.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
-// acts follow that record: an outlet that was added meanwhile must not cut the machine a second time.
+// actions follow that record. Otherwise an outlet that was added in the meantime could make the machine lose power a second time.
 
 type Feeding = Pick<PublicPorts, "inventory" | "mains" | "power">;
 
@@ -42,7 +42,10 @@ function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Fe
   };
 }
 
-/** Sends the order to an outlet whose `off` is old. Somebody else has switched it off, so it leaves no mark and counts as no cut. */
+/**
+ * Repeats the off command to an outlet that only seems off, because its reading is old. Somebody else turned the outlet off, so this leaves
+ * no pending cleanup and does not count as forcing the machine off.
+ */
 const repeatOff = (machine: string, name: string, ports: Feeding): Act => ({
   ...switchOutlet(machine, name, "off", ports),
   async before(signal) {
@@ -60,29 +63,30 @@ const switchOnUnread = (machine: string, name: string, ports: Feeding): Act => (
   within: "1m",
 });
 
-/** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
+/** Wraps the action that turns off an outlet of a machine that was shut down. The run ends if a service on the machine responds. */
 function whileDown(machine: string, act: Act, ports: Pick<PublicPorts, "inventory" | "os">): Act {
   const before: Act["observe"] = async (signal) => ({ ...(await (act.before ?? act.observe)(signal)), isDown: true });
   return onlyIf((signal) => requireSilent(machine, ports, signal), { ...act, before });
 }
 
-/** The state of the machine when its mains are cut. */
+/** Options for turning off the outlets of a machine. */
 export interface HowToCut {
-  /** It was shut down, so the cut interrupts nothing. If something on it answers by then, the run ends and cuts nothing. */
+  /** The machine was shut down, so nothing is interrupted. If a service on it responds by then, the run ends and the outlets stay on. */
   readonly isDown?: boolean;
-  /** Applies to each act until an outlet was switched off. */
+  /** Applied to each action until one outlet has been turned off. */
   readonly first?: Adapt;
-  /** Applies to the act of every outlet. */
+  /** Applied to the action of every outlet. */
   readonly each?: Adapt;
-  /** Performs those acts instead of `step.act`, for a machine that must still be drained then. */
+  /** Replaces `step.act` until one outlet has been turned off. Use it if the machine must still be drained at that moment. */
   readonly performFirst?: Step["act"];
 }
 
 const isCalledOff = (code: ActOutcome["code"]): code is "restarted" | "not-needed" => code === "restarted" || code === "not-needed";
 
 /**
- * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
- * off, so an outlet that somebody else had switched off stays off later. A failure `isUnconfirmed` if the machine may have lost power.
+ * Turns the outlets off, each in its own action, and stops at the first that fails. The run's pending cleanup names the outlets that the
+ * run turned off, so an outlet that somebody else had turned off is not turned on later. A failure has `isUnconfirmed` if the machine may
+ * have lost power.
  */
 export async function switchOutletsOff(
   machine: string,
@@ -119,12 +123,12 @@ export async function switchOutletsOff(
 }
 
 /**
- * Switches on the outlets that this run or an earlier one has switched off, or all of them if the machine has no mains at all. An outlet
- * that fails does not keep the others off: it is tried again last, and then a person is asked. An outlet that a run has switched off
- * gets its `on` even if it cannot be read. Returns whether any was to be switched on.
+ * Turns on the outlets that this run or an earlier one has turned off, or all outlets if none is on. An outlet that fails does not keep the
+ * others off: it is retried last, and then an operator is asked. An outlet that a run has turned off gets the on command even if its state
+ * cannot be read. Returns whether any outlet had to be turned on.
  *
- * @param how `as` names the steps; with `back on`, only what a run has switched off is switched on. `first` applies to each act until an
- * outlet was switched on
+ * @param how `as` names the steps; with `back on`, only outlets that a run has turned off are turned on. `first` is applied to each action
+ * until one outlet has been turned on
  */
 export async function restoreMains(
   machine: string,
@@ -166,14 +170,14 @@ function isCutAndUnreadable(machine: string, name: string, step: Step, ports: Fe
   });
 }
 
-/** The outlets that a run has switched off. If one of them has another name by now, every outlet that is not on may be that one. */
+/** The outlets that a run has turned off. If one has been renamed since, returns every outlet that is not on, as any of them may be it. */
 async function markedOutlets(machine: string, marked: readonly string[], ports: Feeding, signal: AbortSignal): Promise<readonly string[]> {
   const names = namesOf(machine, ports);
   if (marked.every((name) => names.includes(name))) return names.filter((name) => marked.includes(name));
   return (await outletStates(machine, ports, signal)).flatMap(({ name, state }) => (state === "on" ? [] : name));
 }
 
-/** All outlets if none is on. A BMC that answers can start its machine although the state of an outlet is unknown. */
+/** All outlets if none is on. Returns none if an outlet's state is unknown but the BMC responds, because the BMC can start the machine. */
 async function allIfNoMains(machine: string, ports: Feeding, signal: AbortSignal): Promise<readonly string[]> {
   const states = (await outletStates(machine, ports, signal)).map(({ state }) => state);
   if (states.includes("on")) return [];

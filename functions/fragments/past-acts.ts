@@ -10,11 +10,12 @@ import { forceOff, powerOn } from "./power.ts";
 import { haltOs } from "./switch-off.ts";
 import { leftBoot } from "./talos.ts";
 
-// Shows whether an act has happened when only its intent is known, because the step that would observe it belongs to another revision.
+// Finds out whether an action has taken effect when the journal has only its intent. The step that would normally observe the effect
+// belongs to another revision of the function.
 
 interface Look {
   readonly machine: string;
-  /** The entries before the intent. */
+  /** The journal entries before the action's intent. */
   readonly before: readonly Entry[];
   readonly ports: Ports;
   readonly signal: AbortSignal;
@@ -24,7 +25,10 @@ type Observer = (look: Look) => Promise<Observation>;
 
 const shows = (isDone: boolean, seen: string): Observation => ({ is: isDone ? "done" : "not-done", seen });
 
-/** A machine that is still on may yet go off. Without a BMC that answers, only its silence can be seen. */
+/**
+ * Observes a shutdown. A machine that is still on may power off later, so that proves nothing. If no BMC responds, the only evidence is
+ * that the machine has stopped responding.
+ */
 const shutDown: Observer = async ({ machine, ports, signal }) => {
   const silence = () => haltOs(machine, ports).observe(signal);
   if (hasOnlyOutlets(ports.inventory.machine(machine))) return await silence();
@@ -32,7 +36,10 @@ const shutDown: Observer = async ({ machine, ports, signal }) => {
   return { is: is === "done" ? is : "cannot-tell", seen };
 };
 
-/** The run's mark names the outlets that it has switched off, the last one last. Without it, they were all off. */
+/**
+ * Observes an outlet action. The pending cleanup `no-mains` lists the outlets that the run has turned off, in that order. Without that
+ * cleanup, all outlets were off.
+ */
 const outlets =
   (to: "on" | "off"): Observer =>
   async ({ before, machine, ports, signal }) => {
@@ -66,7 +73,7 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   "service-restart": async () => ({ is: "done", seen: "the request may have arrived" }),
   async upgrade(look) {
     const left = await rebooted(look);
-    // Without this mark, the machine ran a Talos that restarts by itself.
+    // Without this pending cleanup, the machine ran a Talos version that restarts by itself after the installation.
     const onlyInstalls = openObligations(look.before).some(({ kind }) => kind === "pending-upgrade");
     return left.is === "not-done" && onlyInstalls ? observeInstaller(await lastInstaller(look.machine, look.ports, look.signal)) : left;
   },
@@ -82,7 +89,7 @@ const observers: Partial<Record<ActVerb, Observer>> = {
     const node = await ports.cluster.node(machine, signal);
     return shows(!node, node ? `Node ${node.name} exists` : "no Node");
   },
-  // An override that is gone may have been used up, or may be the one that the act took back.
+  // A missing override proves nothing: a boot may have used it up, or the action may have been the one that cleared it.
   async "boot-once"({ machine, ports, signal }) {
     const { raw, target } = await ports.power.of(machine).bootOverride(signal);
     return { is: target === "none" ? "cannot-tell" : "done", seen: `boot override ${raw}` };
@@ -105,7 +112,10 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   },
 };
 
-/** Looks at the machine for the effect of an act. What an act has written to a Node or a configuration only its step could recognize. */
+/**
+ * Checks the machine for the effect of an action. Changes to a Node or a configuration that only the original step could recognize are
+ * reported as `cannot-tell`.
+ */
 export async function observePast(act: PastAct, before: readonly Entry[], ports: Ports, signal: AbortSignal): Promise<Observation> {
   const observe = observers[act.verb];
   if (!observe) return { is: "cannot-tell", seen: "another revision of the function sent this request, so its effect cannot be checked" };

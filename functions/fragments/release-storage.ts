@@ -5,10 +5,10 @@ import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
 import { outageAttempts } from "./steps.ts";
 
-/** How long a machine stays off after its power was cut while the cluster does not answer. */
+/** How long a machine that was forced off is kept off while the run waits for an unreachable cluster. */
 export const patience: Duration = "5m";
 
-/** Less than the time limit of a step. */
+/** The timeout for requests within a step. It is shorter than the timeout of the step itself. */
 const requestsMs = 20_000;
 
 /** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
@@ -17,7 +17,8 @@ export class StartedWhileFencedError extends TerminalError {}
 /** Taints a machine that is proven off, removes its pods, and waits for a limited time until its volumes are detached. */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const { cluster, restrictions } = ports;
-  // The taint removes the pods and attachments that show this. A cluster that does not answer must not keep the machine off.
+  // Check before the taint, which removes the pods and attachments that show the use of Ceph. Failures are ignored, because an unreachable
+  // cluster must not keep the machine off.
   const usesCeph = await step.read(
     "check for Ceph fencing",
     async (signal) => (await cluster.isFencedByCeph?.(machine, withTimeout(signal, requestsMs)).catch(onDeviceFailure(false))) ?? false,
@@ -35,7 +36,8 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
     countsOutages: true,
   });
   if (gone === "reads on") await takeTaintBack(machine, step, ports);
-  // Each detach restarts the cool-down. The first note is for a run that takes the machine over before this point.
+  // Each detach restarts the cool-down of Ceph's blocklist, so record the time again. The earlier record is for a run that takes the
+  // machine over before this point.
   if (usesCeph) await noteBlocklisted("note Ceph's blocklist after the detach");
 }
 
@@ -66,7 +68,8 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
     expectsTimeout: true,
     planned: "terminating",
   });
-  // The next wait handles a machine that is on. A site's own run from an earlier release may have switched it on itself.
+  // The next wait in `releaseStorage` handles a machine that is on. A run of a site's own function that began under an earlier release may
+  // have powered the machine on itself.
   if (found === "reads on" || found === "none left") return;
 
   const remove = async (stepSignal: AbortSignal): Promise<PodRemoval | { skipped: string; isAlive: boolean } | undefined> => {
@@ -103,7 +106,7 @@ async function takeTaintBack(machine: string, step: Step, ports: PowerCutPorts):
   });
 }
 
-/** Sets the out-of-service taint as an act: guards are asked, and the machine must still read Off immediately before the write. */
+/** Sets the out-of-service taint as an action, so the guards are checked. The machine must still read Off immediately before the write. */
 const outOfService = (machine: string, ports: PowerCutPorts) => ({
   machine,
   verb: "taint-out-of-service" as const,

@@ -3,7 +3,7 @@ import { type Act, type BuiltinApproval, DeviceError, type Duration, explain, ty
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const outageAttempts = 200;
 
-/** The same steps under other names. A run may use a name only once, and it may switch its machine more than once. */
+/** Wraps `step` so that step names get a prefix. A run may use each name only once, but may need the same fragment more than once. */
 export const prefixed = (step: Step, prefix: string): Step => ({
   ...step,
   read: (name, ...rest) => step.read(prefix + name, ...rest),
@@ -15,9 +15,9 @@ export const prefixed = (step: Step, prefix: string): Step => ({
 });
 
 /**
- * Yields each machine with the work of a step that reads it. A run does one step at a time, so that work also begins to read the next
- * machines, `atOnce` in all, and their steps find the answers waiting. A step that is in the journal begins nothing, and one that is tried
- * again reads anew. Reads that are left when the loop ends are aborted.
+ * Yields each machine with the work for a step that reads it. A run executes one step at a time, so each step's work also starts reading
+ * the next machines, `atOnce` in total, and their steps use those results. A step that is replayed from the journal starts no reads, and a
+ * step that is retried reads again. Reads that are still pending when the loop ends are aborted.
  */
 export function* readAhead<Result>(
   machines: readonly string[],
@@ -58,7 +58,7 @@ export async function untilNoObstacle(
 ): Promise<string | null> {
   const isClear = async (signal: AbortSignal): Promise<true> => {
     const why = await obstacle(signal);
-    // Lists show the error as what the run waits for.
+    // Run listings show the message of this error as the reason for the wait.
     if (why !== null) throw new Error(why);
     return true;
   };
@@ -66,16 +66,16 @@ export async function untilNoObstacle(
   return await step.read(names.why, (signal) => obstacle(signal).catch(explain));
 }
 
-/** The same question, which is also withdrawn when `test` returns a true value. That has priority over the question's own test. */
+/** Wraps an approval request so that it is also withdrawn when `test` returns a truthy value. `test` runs before the request's own test. */
 export const alsoEndedBy = (test: Needless, question: BuiltinApproval): BuiltinApproval => ({
   ...question,
   needless: async (signal) => (await test(signal)) || question.needless(signal),
 });
 
-/** Changes an act before it is performed, for example with a condition. */
+/** Changes an action before it is performed, for example by adding a condition. */
 export type Adapt = (act: Act) => Act;
 
-/** The same act, which sends nothing if `whyNot` gives a reason. Its outcome then has the code `not-needed`. */
+/** Wraps an action so that it sends nothing if `whyNot` gives a reason. Its outcome then has the code `not-needed`. */
 export const unlessNeedless = (whyNot: (signal: AbortSignal) => Promise<string | null>, act: Act): Act => ({
   ...act,
   async before(signal) {
@@ -84,12 +84,14 @@ export const unlessNeedless = (whyNot: (signal: AbortSignal) => Promise<string |
   },
 });
 
-/** Throws `RefusedError` if what a person has agreed to is no longer true. Any other error means that it cannot be checked now. */
+/**
+ * Throws `RefusedError` if the facts that an operator approved are no longer true. Any other error means that they cannot be checked now.
+ */
 export type Condition = (signal: AbortSignal) => Promise<unknown>;
 
 /**
- * An act that ends its run, without sending anything, unless a condition holds. `before` is called again after every wait for guards,
- * people and slots, so the check is at most seconds old when the request is sent.
+ * Wraps an action so that it ends the run, without sending anything, unless a condition holds. `before` is called again after every wait
+ * for a guard, an approval or a slot, so the check is at most seconds old when the request is sent.
  */
 export function onlyIf(condition: Condition, act: Act): Act {
   let refusal: RefusedError | undefined;
@@ -113,8 +115,8 @@ export function onlyIf(condition: Condition, act: Act): Act {
 }
 
 /**
- * The error that an act should throw. If an API refused the request before anything was done, this is a refusal that ends the run. A retry
- * would get the same answer, and a parked run would only block the machine.
+ * The error that an action should throw. If an API refused the request before anything was done, this is a refusal that ends the run. A
+ * retry would get the same answer, and a parked run would only block the machine.
  */
 export function asRefusal(error: unknown): unknown {
   const isRefusal =

@@ -8,7 +8,7 @@ import { misconfigurationOf } from "../rules/talos-health.ts";
 /** A site's own function has the Talos port only if it lists it in `uses`. */
 export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Partial<Pick<PublicPorts, "talos">>;
 
-/** Less than the time limit of a step. */
+/** The timeout for the last reading of Talos. It is shorter than the timeout of the step itself. */
 const lastReadMs = 20_000;
 
 export const hasTalosAccess = (ports: TalosHealthPorts): ports is Required<TalosHealthPorts> =>
@@ -24,7 +24,7 @@ export async function requireTalosRunning(machine: string, step: Step, ports: Ta
   if (!hasTalosAccess(ports)) return;
   const isRunning = async (signal: AbortSignal): Promise<string> => {
     const { isBack, seen } = await judgeTalos(machine, ports, signal);
-    // Lists show the error as what the run waits for.
+    // Run listings show the message of this error as the reason for the wait.
     if (!isBack) throw new Error(seen);
     return seen;
   };

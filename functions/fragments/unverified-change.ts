@@ -1,4 +1,5 @@
-// A change that is cancelled, superseded or timed out leaves its cordon. The run that removes this cordon first makes up for its checks.
+// A change that is cancelled, superseded or timed out leaves its Node cordoned. The run that removes this cordon first runs the checks that
+// the change skipped.
 import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import type { UnverifiedChange } from "../fleet/unverified-changes.ts";

@@ -2,9 +2,9 @@ import type { Talos, TalosPresence } from "#adapters/os/port.ts";
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
 
-// A machine that is off costs seconds for each question, and a plan must answer within one request.
+// Each call to a machine that is off takes seconds to fail, and a plan must answer within one request. So a plan remembers such failures.
 
-/** The same object with some other members. A spread would lose getters, and would read every port. */
+/** A proxy of `base` with some members replaced. A spread would lose getters, and would read every port. */
 const overriding = <Base extends object>(base: Base, members: { readonly [Key in keyof Base]?: () => Base[Key] }): Base =>
   new Proxy(base, { get: (target, key) => (Object.hasOwn(members, key) ? members[key as keyof Base]?.() : Reflect.get(target, key)) });
 
@@ -27,7 +27,7 @@ export function askingOnce<Given extends Partial<Pick<Ports, "talos" | "cluster"
   }) as Given;
 }
 
-/** `ask` throws the first failure with this code again, without asking. */
+/** After a call has failed with this code, `ask` throws the same error again without making further calls. */
 function createAsker(code: string): { failure?: DeviceError; ask<Answer>(read: () => Promise<Answer>): Promise<Answer> } {
   const asker: ReturnType<typeof createAsker> = {
     async ask(read) {
@@ -48,11 +48,11 @@ const firstCalls = ["version", "status", "system", "bootId", "configuration"] as
 
 function talosOnce(talos: Talos): Talos {
   const asker = createAsker("LO_TALOS_UNREACHABLE");
-  let first: Promise<TalosPresence> | undefined;
+  let cachedPresence: Promise<TalosPresence> | undefined;
   const presence = async (signal?: AbortSignal): Promise<TalosPresence> => {
-    first ??= talos.presence(signal);
-    const found = await first.catch((error: unknown) => {
-      first = undefined;
+    cachedPresence ??= talos.presence(signal);
+    const found = await cachedPresence.catch((error: unknown) => {
+      cachedPresence = undefined;
       throw error;
     });
     const about = { target: talos.machine, operation: "connect", effect: "none" } as const;

@@ -4,7 +4,7 @@ import type { PublicPorts } from "../define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
 
-// What is read before and after a cut, to tell whether it has hit this machine and no other.
+// The readings before and after a machine is forced off, which show whether this machine, and no other, has lost power.
 
 type Looking = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "os" | "cluster">;
 
@@ -27,7 +27,7 @@ export async function servingNodes(
 export type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 export async function lookBeforeCut(machine: string, ports: Looking, signal: AbortSignal): Promise<BeforeCut> {
-  // A cluster that is down must not use up the time of the act.
+  // An unreachable cluster must not use up the action's timeout.
   const soon = withTimeout(signal, clusterMs);
   const [others, ...watts] = await Promise.all([
     servingNodes(machine, ports, soon).catch(onDeviceFailure(null)),
@@ -42,7 +42,10 @@ export async function requireSilent(machine: string, ports: Pick<PublicPorts, "i
   if (life !== undefined) throw new RefusedError(`${machine} has started in the meantime (its ${life} responds), so its outlets stay on`);
 }
 
-/** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
+/**
+ * Reads a machine whose outlets were turned off. `doubt` is any evidence that it still has power. `mayLag` is true if that evidence comes
+ * only from an outlet, whose readings may be delayed.
+ */
 export async function lookWithoutMains(machine: string, ports: Looking, signal: AbortSignal) {
   let isSure = true;
   let isFed = false;
@@ -67,7 +70,7 @@ export async function lookWithoutMains(machine: string, ports: Looking, signal: 
   const doubt = outlets.find((one) => one !== undefined) ?? ofMachine ?? null;
   return {
     doubt,
-    /** Unlike an outlet that does not answer, this shows that the cut has failed. */
+    /** The machine evidently still has power. An outlet that does not respond sets `doubt`, but not this. */
     hasPower: isFed || ofMachine !== undefined,
     mayLag: doubt !== null && ofMachine === undefined,
     bmcAnswers: typeof bmc !== "string",

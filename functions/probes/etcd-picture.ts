@@ -47,11 +47,11 @@ export function askMembers(names: readonly string[], source: Etcd, signal?: Abor
 }
 
 /** Takes the members and the alarms from the first control plane that reported them. */
-export function combineAnswers(told: readonly MemberAnswers[]): EtcdPicture {
+export function combineAnswers(answers: readonly MemberAnswers[]): EtcdPicture {
   return {
-    members: told.find(({ members }) => members !== undefined)?.members,
-    alarms: told.find(({ alarms }) => alarms !== undefined)?.alarms,
-    statuses: told.flatMap(({ status }) => status ?? []),
+    members: answers.find(({ members }) => members !== undefined)?.members,
+    alarms: answers.find(({ alarms }) => alarms !== undefined)?.alarms,
+    statuses: answers.flatMap(({ status }) => status ?? []),
   };
 }
 
@@ -62,6 +62,6 @@ function answer<Value>(asked: PromiseSettledResult<Value>): Value | undefined {
   throw asked.reason;
 }
 
-/** Whether etcd, and with it the cluster's API, is away while this machine restarts. */
+/** Whether etcd, and with it the cluster's API, is unavailable while this machine restarts. */
 export const isIndispensable = (machine: string, ports: Pick<Ports, "inventory">): boolean =>
   ports.inventory.machine(machine).role === "control-plane" && controlPlanesOf(ports).length <= 2;

@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { judgeNode } from "../rules/identity.ts";
 import { notYetEvicted } from "./evicted.ts";
 
-/** What a run noted before it took its machine down. */
+/** The boot id and system that a run recorded before it took its machine down. */
 export interface NotedBefore {
   readonly machine: string;
   readonly bootBefore: string | null;
@@ -14,7 +14,7 @@ export interface NotedBefore {
 /** Whether a kubelet reports. Ready is not required: the pod network may not tolerate the out-of-service taint. */
 export const isReporting = (node: NodeView | undefined): node is NodeView => node?.ready === "true" || node?.ready === "false";
 
-/** Why the marks of that run must stay; `undefined` if the machine may be verified. */
+/** Why the cordon and taint of the earlier run must stay; `undefined` if the machine has returned and may be verified. */
 export async function whyNotReturned(
   { bootBefore, machine, systemBefore }: NotedBefore,
   node: NodeView | undefined,

@@ -1,11 +1,11 @@
-// Every path that may cut a lost machine records what it reads of it here, and asks here whether the machine may be booting.
+// All code that may force off an unresponsive machine records its readings here, and checks here whether the machine may be booting.
 import { ifAnswered, type Life, type LifeMark, mayBeBooting, milliseconds, startTexts } from "#events";
 import type { Ports } from "../define.ts";
 import type { LossEvidence } from "./lost.ts";
 
 export type LifePorts = Pick<Ports, "cluster" | "history" | "inventory" | "power">;
 
-/** A shorter outage hides less than the pause between two probes does. */
+/** An API outage shorter than this is ignored, because it hides less than the pause between two probes does. */
 const blindMs = 30_000;
 
 async function graceMsOf(machine: string, { inventory }: LifePorts): Promise<number> {
@@ -13,7 +13,7 @@ async function graceMsOf(machine: string, { inventory }: LifePorts): Promise<num
   return milliseconds(inventory.patience(machine));
 }
 
-/** `undefined` if the BMC does not respond. */
+/** Reads the power state and the time of the last reset; `undefined` if the BMC does not respond. */
 async function readBmc(machine: string, { power }: LifePorts, signal?: AbortSignal): Promise<LifeMark | undefined> {
   const status = await ifAnswered(() => power.of(machine).state(signal));
   if (!status) return undefined;
@@ -25,7 +25,7 @@ async function readBmc(machine: string, { power }: LifePorts, signal?: AbortSign
   return { ...(state !== "unknown" && { power: state }), ...(lastReset !== undefined && { lastReset }) };
 }
 
-/** A machine can return and fail again between two probes, or while the API is down. */
+/** Reads the lease and any API outage, because a machine can return and fail again between two probes, or while the API is down. */
 async function readCluster(machine: string, { cluster, history }: LifePorts, signal?: AbortSignal): Promise<LifeMark> {
   const node = await ifAnswered(() => cluster.node(machine, signal));
   if (node?.ready !== "unknown") return {};
@@ -35,7 +35,7 @@ async function readCluster(machine: string, { cluster, history }: LifePorts, sig
   return { apiOutage: isLong ? outage.since : 0, ...(node.leaseRenewed !== undefined && { lease: node.leaseRenewed }) };
 }
 
-/** Records the given values of a lost machine, and whether its boot signal has moved. */
+/** Records these readings of an unresponsive machine, and whether its boot signal has changed. */
 export async function noteMark(machine: string, mark: LifeMark, ports: LifePorts): Promise<Life | undefined> {
   const signalMoved = ports.history.evidence.suspects.get(machine)?.hasRestarted();
   return await ports.history.noteLife(
@@ -45,12 +45,12 @@ export async function noteMark(machine: string, mark: LifeMark, ports: LifePorts
   );
 }
 
-/** Records what a probe has just found, with the BMC's and the cluster's readings. Records nothing of a machine that is not lost. */
+/** Records a probe's result, with readings from the BMC and the cluster. Records nothing for a machine that is not considered lost. */
 export async function noteLife(machine: string, found: LossEvidence, ports: LifePorts, signal?: AbortSignal): Promise<void> {
   const { early, is, isReachable } = found;
   if (is === "returned" || (is === "alive" && !(await ports.history.loss(machine)))) return;
   const signs = is === "alive" ? "alive" : isReachable ? "refusing" : "none";
-  // Evidence for an early cut comes from readings that are seconds old, and more readings would delay the failover.
+  // The evidence for an early force-off comes from BMC readings that are seconds old, and reading again would delay the failover.
   const known = early ? (early === "off" ? "off" : "on") : is === "silent" ? "silent" : undefined;
   const [bmc, cluster] = await Promise.all([
     known ? ({ power: known } as const) : readBmc(machine, ports, signal),
@@ -59,7 +59,7 @@ export async function noteLife(machine: string, found: LossEvidence, ports: Life
   await noteMark(machine, { ...bmc, ...cluster, signs }, ports);
 }
 
-/** Records and returns what the BMC of a silent control plane reports while the Kubernetes API is down. */
+/** Records and returns what the BMC of an unresponsive control plane reports while the Kubernetes API is down. */
 export async function noteLifeWithoutApi(machine: string, ports: LifePorts, signal?: AbortSignal): Promise<LifeMark | undefined> {
   const bmc = await readBmc(machine, ports, signal);
   // A reading that was cancelled says nothing about the BMC.
@@ -67,11 +67,13 @@ export async function noteLifeWithoutApi(machine: string, ports: LifePorts, sign
   return bmc;
 }
 
-/** Why a lost machine must not be cut yet, and until when; `undefined` if no recent start is recorded. Reads only the store. */
+/**
+ * Why an unresponsive machine must not be forced off yet, and until when; `undefined` if no recent start is recorded. Reads only the store.
+ */
 export async function whyBooting(machine: string, ports: LifePorts): Promise<string | undefined> {
   const { history } = ports;
   const life = await history.life(machine);
-  // The site has chosen to interrupt this boot.
+  // With the verdict `restarting`, the site has chosen to interrupt this boot by setting `cutRestarting`.
   if (!life?.started || history.evidence.suspects.get(machine)?.verdict() === "restarting") return undefined;
   const until = mayBeBooting(life, await graceMsOf(machine, ports), history.moment());
   if (until === undefined) return undefined;

@@ -14,9 +14,9 @@ export type ProbePorts = Pick<PublicPorts, "inventory" | "power" | "cluster" | "
 export type LossEvidence = {
   readonly is: "lost" | "returned" | "alive" | "silent";
   readonly why: string;
-  /** It is lost, but refuses connections, so its operating system may still hear the power button. */
+  /** The machine is lost, but actively refuses connections, so its operating system may still react to the power button. */
   readonly isReachable?: true;
-  /** It is lost, and this evidence ends its patience. */
+  /** The machine is lost, and this evidence ends its grace period early. */
   readonly early?: Verdict;
 };
 
@@ -47,7 +47,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   }
   const gone = isOutdated ? "its lease is late" : node ? "Node Unknown" : "its Node was deleted";
   const activity = await answerOrReason(() => ports.power.of(machine).activity(signal));
-  // A machine without a BMC or outlets cannot be asked later either.
+  // A machine without a BMC or outlets will never report its power state, so it counts as `lost` instead of `silent`.
   const { bmc, mains } = ports.inventory.machine(machine);
   if (typeof activity === "string" && !bmc && !mains)
     return { is: "lost", why: `${gone}; kubelet and Talos not responding, and it has no BMC` };

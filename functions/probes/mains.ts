@@ -42,14 +42,14 @@ export const askBmc = (machine: string, { power }: Pick<PublicPorts, "power">, s
 export const bmcAnswers = async (machine: string, ports: Pick<PublicPorts, "power">, signal?: AbortSignal): Promise<boolean> =>
   typeof (await askBmc(machine, ports, signal)) !== "string";
 
-/** What answers on the machine: its kubelet, its Talos, or the sign of life that its owner has named. */
+/** The service that responds on the machine: its kubelet, Talos, or the target of its liveness check (`alive`). */
 export async function whatAnswersOn(machine: string, { inventory, os }: Pick<PublicPorts, "inventory" | "os">, signal?: AbortSignal) {
   const { alive } = inventory.machine(machine);
   const [signs, own] = await Promise.all([os.signsOfLife(machine, signal), alive === undefined ? undefined : os.probe(alive, signal)]);
   return signs.find(({ answered }) => answered)?.service ?? (own?.answered ? alive : undefined);
 }
 
-/** The error for a BMC that has stayed silent although a run has cut its mains. */
+/** The error for a BMC that is still unresponsive although a run has power-cycled the machine's outlets. */
 export const revivalFailed = (machine: string, run: string): RefusedError =>
   new RefusedError(`The BMC of ${machine} has not responded since run ${run} turned its outlets off. It needs manual work on site`, {
     hint: "Lightsout will not turn them off again until the BMC responds. Check the BMC's cable, address and settings",

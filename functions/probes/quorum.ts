@@ -5,12 +5,12 @@ import { canAskEtcd, controlPlanesOf, etcdOf } from "./etcd-picture.ts";
 
 export type QuorumPorts = Pick<Ports, "inventory" | "cluster" | "os" | "talos" | "etcd">;
 
-/** What measures time limits: the signal of a step, or outside a step the runtime's clock. */
+/** The source of timeouts: the signal of a step, or the runtime's clock outside a step. */
 type Timer = AbortSignal | Clock;
 
-/** Longer than it takes to find a machine silent. */
+/** Longer than a probe takes to find that a machine is unresponsive. */
 export const askMs = 8000;
-/** As long as it takes to find a machine silent. An API or an etcd member that works responds sooner. */
+/** As long as a probe takes to find that a machine is unresponsive. A working API or etcd member responds sooner. */
 const briefMs = 3000;
 /** How many workers are asked whether they reach the API, and how long they may take. */
 const mostWorkers = 12;
@@ -23,7 +23,10 @@ function answerWithin<Value>(timer: Timer, ms: number, ask: (signal: AbortSignal
   return ifAnswered(() => raceAbort(ask(soon), soon), soon);
 }
 
-/** Asks one control plane for signs of life, and its etcd member for the leader. Only a machine that responds is waited for. */
+/**
+ * Probes one control plane for signs of life, and asks its etcd member for the leader. etcd gets the full timeout only if the machine
+ * responds.
+ */
 export async function askMember(machine: string, ports: QuorumPorts, timer: Timer, ms = askMs): Promise<MemberSeen> {
   const asked = answerWithin(timer, ms, async (signal) => (canAskEtcd(ports) ? etcdOf(ports).of(machine).status(signal) : undefined));
   const [signs = [], promptStatus] = await Promise.all([

@@ -2,11 +2,12 @@ import { ifAnswered, raceAbort, withTimeout } from "#events";
 import type { Ports, PublicPorts } from "../define.ts";
 import { whatAnswersOn } from "./mains.ts";
 
-// What can show that a machine has started since an earlier look. Any source may be missing or silent, which costs only its reading.
+// Readings that can show that a machine has started since an earlier reading. Any source may be missing or unresponsive, and then only that
+// source's reading is lost.
 
 export type Witnesses = Pick<PublicPorts, "inventory" | "cluster" | "os" | "power" | "talos">;
 
-/** What the BMC or the outlets say. `lastReset` changes with every start through the firmware, where the BMC has it. */
+/** What the BMC or the outlets report. `lastReset` changes with every boot through the firmware, if the BMC provides it. */
 export type ByPower = { readonly state: string | null; readonly lastReset: string | null };
 
 /** What the machine itself says. `answers` is null if nothing could be asked. */
@@ -17,13 +18,16 @@ export type BootSeen = {
   /** As its Node reported it. */
   readonly bootId: string | null;
   readonly power?: ByPower;
-  /** Only without `bootId`: when the machine itself was asked, and what its Node had reported before the cluster went away. */
+  /**
+   * Set only if `bootId` is null: the machine's own response, its time, and the boot id that the Node reported before the cluster went
+   * down.
+   */
   readonly os?: ByOs & { readonly at: number; readonly lastSeen: string | null };
 };
 
-/** Long enough to find a machine silent, and within the time that a run has for its notes. */
+/** Long enough to find that a machine is unresponsive, and within the time that a run has for recording its first readings. */
 const lookMs = 4500;
-/** A cluster that is up has answered by then, and the machine need not be asked. */
+/** A working cluster responds within this time, and then the machine itself need not be asked. */
 const clusterMs = 1000;
 
 /** The reading, or `null` if it fails or is late. */

@@ -4,9 +4,9 @@ import type { Ports } from "../define.ts";
 
 interface Known {
   readonly node: () => Promise<NodeView | undefined>;
-  /** Whether the store has a taint of Lightsout's own. Used while the cluster does not answer. */
+  /** Whether the store records an out-of-service taint that Lightsout has set. Used while the cluster is unreachable. */
   readonly hasOwnTaint: () => Promise<boolean>;
-  /** A person vouches for a Node that could never be read. */
+  /** An operator has confirmed that the Node has no such taint. Used if the Node could never be read. */
   readonly isConfirmed: boolean;
 }
 
@@ -22,7 +22,7 @@ export async function whyMustStayOff(
   try {
     return (await known.node())?.outOfService ? tainted : undefined;
   } catch (error) {
-    // The machine may be why the cluster is down.
+    // This machine may be the reason that the cluster is down, so fall back to the last observed state instead of refusing.
     const last = ports.cluster.seen()?.nodes.find((node) => node.machine === machine);
     if (last?.outOfService || (await known.hasOwnTaint())) return tainted;
     if (last || known.isConfirmed) return undefined;

@@ -4,7 +4,10 @@ import type { Ports } from "../define.ts";
 import { isDisk } from "../rules/disks.ts";
 import { planSystem } from "../rules/system-target.ts";
 
-/** What to compose the configuration of a running machine with, so that its installer keeps what lightsout.yaml does not declare. */
+/**
+ * The target for rendering the configuration of a running machine, chosen so that its installer image keeps the settings that
+ * lightsout.yaml does not declare.
+ */
 export async function keptTarget(
   machine: string,
   ports: Pick<Ports, "configs" | "inventory" | "talos">,
@@ -13,7 +16,7 @@ export async function keptTarget(
   const declared = ports.configs.declared(machine);
   const running = await readBuild(ports.talos.of(machine), signal);
   const { changes, isOtherPlatform, refusal, target } = planSystem(running, declared);
-  // An installer that would be refused must not get into a configuration either.
+  // If an upgrade to the target image would be refused, that image must not get into the configuration either.
   const image = (refusal && running.installer) ?? target.image;
   if (!declared.hasOwnBase) return { image };
   const isSameImage = running.schematic === target.schematic && changes.length === 0 && !isOtherPlatform;

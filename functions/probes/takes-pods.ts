@@ -7,7 +7,7 @@ import type { Agents } from "../rules/journals.ts";
 
 const isReadyAgent = ({ daemonSet, deleting, ready }: PodView): boolean => daemonSet && ready === true && !deleting;
 
-/** The DaemonSets that are ready on a machine. Its pods show that, so no right to DaemonSets is needed. */
+/** The DaemonSets that are ready on a machine. This is derived from its pods, so Lightsout needs no permission to read DaemonSets. */
 export const readyAgents = (pods: readonly PodView[]): Agents =>
   Object.fromEntries(pods.filter(isReadyAgent).map((pod) => [workloadOf(pod), pod.started ?? null]));
 
@@ -18,7 +18,8 @@ export const shortName = (daemonSet: string): string => daemonSet.replace("/Daem
  * Returns a function that says why a machine that has restarted since `before` was noted takes no pods, or `null` if it does. A DaemonSet
  * without a pod on any Node was uninstalled, and is not expected.
  *
- * @param graceMs how long the Node must have been open to such a DaemonSet, because this machine may be the only one that runs it
+ * @param graceMs how long the Node must have been Ready and free of startup and out-of-service taints before a DaemonSet counts as
+ * uninstalled, because this machine may be the only one that runs it
  */
 export function createPodsProbe(
   machine: string,
@@ -36,7 +37,7 @@ export function createPodsProbe(
     // Longhorn attaches no volume to a cordoned Node.
     const deferred = new Set(node?.unschedulable ? pods.filter(({ hasClaims }) => hasClaims).map(workloadOf) : []);
     const expected = Object.entries(before).filter(([name]) => !deferred.has(name));
-    // After a quick restart a pod still has the status of the boot before, until the kubelet comes to it.
+    // After a quick restart, a pod keeps its status from the previous boot until the kubelet updates it, so its start time must change.
     const missing = expected.flatMap(([name, started]) =>
       now[name] === undefined || (started !== null && now[name] === started) ? name : [],
     );

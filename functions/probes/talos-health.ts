@@ -7,10 +7,10 @@ import type { PublicPorts } from "../define.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth, talosFault } from "../rules/talos-health.ts";
 
-/** Talos does not answer for an etcd that is down, and the probe of a waiting run has five seconds in all. */
+/** Talos does not respond to an etcd call while etcd is down, and the probe of a waiting run has only five seconds in total. */
 const etcdTimeoutMs = 3000;
 
-/** Other services may end or be skipped. */
+/** The services that must be running. Other services may finish or be skipped. */
 const mustRun = ["containerd", "cri", "kubelet", "etcd"];
 const upStates = ["Running", "Finished", "Skipped"];
 

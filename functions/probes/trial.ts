@@ -2,8 +2,8 @@ import type { Ports } from "../define.ts";
 import type { Trial } from "../fleet/trials.ts";
 
 /**
- * The trial whose configuration a machine runs without having it on its disk. That can outlast the trial's time, because a dry run of
- * talosctl stops Talos's timer.
+ * The configuration trial that a machine still runs without having stored it on disk. That state can outlast the trial's timeout, because a
+ * dry run with talosctl stops Talos's rollback timer.
  */
 export async function unstoredTrial(
   machine: string,
@@ -18,5 +18,5 @@ export async function unstoredTrial(
   return bootId === trial.bootId && !isStored ? trial : undefined;
 }
 
-/** The difference that such a machine has, although it runs its declared configuration. */
+/** The difference that is reported for a machine with an unstored trial, although it runs its declared configuration. */
 export const onTrialText = "The running configuration is only on trial, and is not stored on the disk";

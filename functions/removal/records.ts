@@ -2,7 +2,7 @@ import { createIncidents, createLedger, type EventStore, type Settings } from "#
 
 /** What a removal reads from the store, and leaves there. */
 export interface Removals {
-  /** Whether a person has attested that the machine is off. Its power state shows that only while no device reports off. */
+  /** Whether an operator has attested that the machine is off. The power state shows an attestation only while no device reports off. */
   isAttested(machine: string): Promise<boolean>;
   /** Marks the machine as removed, and ends its incident and its quarantine. The next power request ends the mark. Idempotent. */
   record(machine: string, reason: string | undefined): Promise<void>;

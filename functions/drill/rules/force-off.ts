@@ -29,21 +29,27 @@ function riskOf({ carriesLightsout, node, role }: Machine, storage: StorageNodes
   return typeof storage === "string" ? storage : storage.get(node);
 }
 
-/** Whether an approval covers the forced power-off. One without a prompt may come from a script that is older than the question. */
+/**
+ * Whether an approval covers the forced power-off. An approval without a prompt may come from a script that was written before drills
+ * forced machines off, so it counts only if the force-off was requested explicitly.
+ */
 export const coversForceOff = (wish: ForceOffWish, { unprompted }: { readonly unprompted?: true | undefined }): boolean =>
   wish === true || !unprompted;
 
-/** The condition that a question adds to its forced power-off. */
+/** The condition that an approval request adds to its sentence about the forced power-off. */
 export const unlessPodsStay = (wish: ForceOffWish): string => (wish === true ? "" : ", unless the drain leaves pods on it");
 
-/** What the question of a drill says about the forced power-off. `whyNot` is `null` if there is one. */
+/** The sentence about the forced power-off in a drill's approval request. `whyNot` is `null` if the machine will be forced off. */
 export function forceOffText(machine: Machine, wish: ForceOffWish, whyNot: string | null): string {
   if (whyNot !== null) return `The forced power-off is not tested, because ${whyNot}.`;
   const way = isCutByOutlets(machine) ? "at its outlets" : "through its BMC";
   return `It is then forced off once ${way}, without a shutdown, as in a recovery${unlessPodsStay(wish)}. To skip that, decline and use --no-force-off.`;
 }
 
-/** A run that sends a drill must ask for the forced power-off, because its own approval may be from a release that had none. */
+/**
+ * Whether a drill request includes the forced power-off. The default is `if-safe`, but a run that requests a drill must ask for it
+ * explicitly, because that run may have been approved under a release whose drills did not force machines off.
+ */
 export const forceOffWish = (
   { data, source }: { readonly source: string; readonly data: { readonly forceOff?: ForceOffWish | false | undefined } },
   site: string,
