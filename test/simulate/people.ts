@@ -60,7 +60,7 @@ export async function answer({ store, send, world }: Scene, { run, subject }: Ru
   const asked = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "asked");
   if (asked?.is !== "asked" || (approve && heedsWarning(asked.ask, world))) return;
   const { digest, nonce, step } = asked;
-  send(approvalDecided.type, { run, step, nonce, digest, approve });
+  send(approvalDecided.type, { run, step, nonce, digest, approve, unprompted: false });
 }
 
 /** A person who is warned that the control planes may be healthy checks their consoles, and approves no cut if one runs. */
