@@ -71,8 +71,8 @@ describe("a revival", () => {
     const site = await startSilent({ uuid: undefined });
     const { bmc, node } = site.box;
     node.systemUUID = "4c4c4544-0033-4a10-8051-c7c04f5a3277";
-    // The watcher reads the identity when a silence ends.
-    await site.clock.sleep(2 * minutes);
+    // The watcher reads the identity when a silence ends. It finds the silence of a machine in service within five minutes.
+    await site.clock.sleep(5 * minutes);
     Object.assign(bmc, { silent: false, identity: { uuids: [node.systemUUID] } });
     await site.clock.sleep(2 * minutes);
     bmc.silent = true;
