@@ -147,7 +147,8 @@ describe("a rebuild", () => {
     const kept = { schematic: byHand, secureBoot: true };
     runs(box, kept);
     rig.world.configs.declare(machine, { schematic: undefined });
-    await pass(2);
+    // The system has changed without a boot, so only the next full check sees it.
+    await pass(16);
     box.system.unbootable = true;
     box.hang();
     const run = await rig.say("rebuild-requested", { machine });

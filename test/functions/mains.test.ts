@@ -140,7 +140,7 @@ describe("a machine that has only a plug", () => {
   test("is listed when its plug does not answer", async () => {
     const { attention, box, clock } = await startFed(pi);
     outletOf(box).silent = true;
-    await clock.sleep(8 * minutes);
+    await clock.sleep(11 * minutes);
     expect(await attention()).toEqual(["box is not protected by automatic recovery: no response from its outlets"]);
   });
 });
@@ -230,7 +230,7 @@ describe("the revival of a BMC", () => {
 
   test("is offered, planned and asked for, and drains and shuts down a machine that runs", async () => {
     const { agreed, box, clock, order, runtime, sent } = await startSilent();
-    await clock.sleep(8 * minutes);
+    await clock.sleep(11 * minutes);
     expect((await runtime.attention.all()).flatMap(({ commands }) => commands)).toContain("lightsout revive box");
     const [plan] = await planEvent(runtime, { type: "revive-requested", data: { machine }, origin: "operator", source: "test" });
     expect(plan?.steps.filter(({ verdicts }) => verdicts).map(({ what }) => what.split(" ")[0])).toEqual(

@@ -57,7 +57,10 @@ for (const [name, kind, options] of devices) {
 
     it("sends on without a reading if it is told to", async () => {
       const { open, orders } = await start(kind, options);
-      expect((await open().on(mainsPermit("mains-on"), { skipsReading: true })).did).toBe("sent");
+      const outlet = open();
+      // A run has always tried to read it, which gives a Shelly its challenge.
+      await outlet.state();
+      expect((await outlet.on(mainsPermit("mains-on"), { skipsReading: true })).did).toBe("sent");
       expect(orders()).toEqual([[true], []]);
     });
 

@@ -60,15 +60,14 @@ test("of two restores at once, the one whose snapshot was not restored does not 
   ).toHaveLength(1);
 });
 
-test("a restore that is approved after etcd was restored by another one does not report ok", async () => {
+test("a restore withdraws its question when another one has restored etcd, and does not report ok", async () => {
   const rig = await withoutEtcd();
   const first = await rig.say("etcd-restore-requested", { machine: "cp-01", snapshot: "test-new.db" });
   const second = await rig.say("etcd-restore-requested", { machine: "cp-02", snapshot: "test-old.db" });
   await question(rig, second);
   await rig.answer(first, true);
   expect(await endOf(rig, first)).toMatchObject({ status: "ok" });
-  await rig.answer(second, true);
-  expect((await endOf(rig, second)).status).not.toBe("ok");
+  expect((await endOf(rig, second)).status).toBe("refused");
 });
 
 test("a snapshot that was replaced since it was shown is not restored", async () => {
