@@ -4,11 +4,12 @@ import { type EventDefinition, isObject } from "#events";
 
 type Fields = NonNullable<FunctionView["event"]>["fields"];
 
-function jsonSchemaOf({ schema }: EventDefinition): Readonly<Record<string, unknown>> {
+/** The JSON Schema of an event's data. It only documents the event, so it is empty if the schema cannot be converted. */
+export function jsonSchemaOf({ schema }: EventDefinition): Readonly<Record<string, unknown>> {
   try {
-    return z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
+    const { $schema: _, ...json } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
+    return json;
   } catch {
-    // Without fields, a form asks for the whole data as JSON.
     return {};
   }
 }

@@ -1,26 +1,16 @@
 // The child's side of the values whose identity matters: event definitions and permits.
-import { z } from "zod";
 import { builtinEvents, type EventDefinition, type Permit, present } from "#events";
 import { GateMissedError } from "#events/errors.ts";
 import { mintPermit } from "#events/runtime/permit.ts";
 import { gateDeadlineMs, gateFreshMs } from "#events/runtime/run/perform.ts";
 import { standardTriggerOf } from "#events/triggers.ts";
+import { jsonSchemaOf } from "#functions/operator/event-fields.ts";
 import type { EventDescription, OwnEventDescription } from "../protocol.ts";
 import { builtinEventNamed, isEventDefinition, type SharedPermit } from "../specials.ts";
 import type { SpecialValues } from "../values.ts";
 
 /** The site's definitions by type, for the server's questions about their data. */
 export const ownEvents = new Map<string, EventDefinition>();
-
-function jsonSchemaOf({ schema }: EventDefinition): Readonly<Record<string, unknown>> {
-  try {
-    const { $schema: _, ...json } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
-    return json;
-  } catch {
-    // It only documents the event.
-    return {};
-  }
-}
 
 export function describeOwnEvent(definition: EventDefinition): OwnEventDescription {
   const { command, intends, lane, origin, schedule, type, version } = definition;
