@@ -10,16 +10,19 @@ import { drill, startCluster } from "./setup.ts";
 import { panic, showsPanic } from "./stories.ts";
 import type { Worker } from "./worker.ts";
 
-// `benchmark.ts <built> <folder> <part>` measures one part in a rack of its own: "lightsout", or Kubernetes "alone".
+// `benchmark.ts <built> <folder> <part> <cases>` measures one part in a rack of its own: "lightsout", or Kubernetes "alone". The cases are
+// "all" or "early-eviction".
+
+const [built = "", folder = "", part = "", cases = ""] = process.argv.slice(2);
+const isComplete = cases === "all";
 
 /** A new configuration begins a grace period, which must not be measured. */
 const graceMs = 125_000;
 /** A machine in service has had its boot signal read. */
 const servingMs = 30_000;
 /** Four workers that boot at once starve each other on two cores. The rack with Lightsout mostly waits after this time. */
-const staggerMs = 20 * 60_000;
+const staggerMs = (isComplete ? 20 : 3) * 60_000;
 
-const [built = "", folder = "", part = ""] = process.argv.slice(2);
 process.chdir(folder);
 if (part === "alone") await pause(staggerMs);
 const { cluster, workers } = await startCluster(built);
@@ -89,8 +92,9 @@ async function measureKubernetesAlone(): Promise<void> {
     await victim.powerOn();
     await returns();
   };
-  for (const failure of ["power-loss", "hang"] as const) await measure({ side, failure }, powerCycle);
-  for (const post of postTimes) {
+  if (isComplete) await measure({ side, failure: "power-loss" }, powerCycle);
+  await measure({ side, failure: "hang" }, powerCycle);
+  for (const post of isComplete ? postTimes : [postTimes[1]]) {
     victim.firmware.postSeconds = post;
     await measure({ side, failure: "panic", post }, returns);
   }
@@ -101,7 +105,7 @@ async function measureLightsout(): Promise<void> {
   const rack = { cluster, workers, lightsout };
   const configure = (keys: object): void =>
     lightsout.configure({ patience: undefined, grace: undefined, pools: { gpu: { gpus: 1, recordConsole: true, ...keys } } });
-  configure({});
+  configure(isComplete ? {} : { evictAfter: "30s" });
   victim.firmware.postSeconds = postTimes[0];
   await drill(rack, [victim], { learnsBootSignal: true });
 
@@ -116,11 +120,14 @@ async function measureLightsout(): Promise<void> {
       if (failure === "panic") await showsPanic({ rack, scene });
     });
   };
-  // The boot after the power loss teaches Lightsout the patience for each POST time.
-  for (const post of postTimes) for (const failure of ["power-loss", "hang", "panic"] as const) await play(failure, post);
-  configure({ evictAfter: "30s" });
-  await pause(graceMs - servingMs);
+  // The boot after the first failure teaches Lightsout the patience for each POST time.
+  if (isComplete) {
+    for (const post of postTimes) for (const failure of ["power-loss", "hang", "panic"] as const) await play(failure, post);
+    configure({ evictAfter: "30s" });
+    await pause(graceMs - servingMs);
+  }
   for (const failure of ["hang-evict-early", "panic-evict-early"] as const) await play(failure, postTimes[1]);
+  if (!isComplete) return;
   configure({ cutRestarting: true });
   await pause(graceMs - servingMs);
   await play("panic-cut-early", postTimes[1]);

@@ -27,6 +27,7 @@ const names = Object.keys(stories);
 const command: Command = new Command("test:rack")
   .description("play stories on two QEMU workers with real kubelets; needs root")
   .addArgument(new Argument("[story...]", "which to play; default all but benchmark").choices([...names, "benchmark"]))
+  .option("--early-eviction", "limit the benchmark to the two cases with evictAfter")
   .parse();
 
 const problems = Object.entries(needed)
@@ -61,7 +62,8 @@ const played = chosen.length > 0 && (await inRack("play.ts", chosen));
 if (played) console.log(played);
 if (command.args.includes("benchmark") && !process.exitCode) {
   // The parts mostly wait, so their racks run side by side.
-  const results = await Promise.all(["lightsout", "alone"].map((part) => inRack("benchmark.ts", [part])));
+  const cases = command.opts().earlyEviction ? "early-eviction" : "all";
+  const results = await Promise.all(["lightsout", "alone"].map((part) => inRack("benchmark.ts", [part, cases])));
   const measurements = results.flatMap((result): Measurement[] => JSON.parse(result ?? "[]"));
   if (!process.exitCode) console.log(linesOf(rowsOf(measurements)).join("\n"));
 }
