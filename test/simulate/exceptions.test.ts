@@ -12,7 +12,10 @@ test("the judge uses exactly the listed exceptions", () => {
 
 test("the manual states each limit beside the promise that it weakens, and each known defect", () => {
   const [, ...sections] = read("docs/concepts/guarantees.md").split(/^## /m);
-  const stated = sections.map((section) => [section.split("\n", 1)[0], section.match(/(?<=\(`)[\w-]+(?=`\)$)/gm) ?? []]);
+  // Users do not need the simulator's names, so a table for contributors gives each name with the first words of its sentence.
+  const rows = [...read("docs/contributing/tests.md").matchAll(/^\| `([\w-]+)` \| (.+) … \|$/gm)];
+  const nameOf = (limit: string) => rows.find(([, , opening]) => limit.startsWith(opening))?.[1] ?? limit;
+  const stated = sections.map((section) => [section.split("\n", 1)[0], (section.match(/(?<=^- ).+/gm) ?? []).map(nameOf)]);
   expect(Object.fromEntries(stated)).toEqual({ ...limitsOfPromises, "Known defects": knownDefects });
 });
 
