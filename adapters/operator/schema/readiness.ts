@@ -9,7 +9,7 @@ export const readiness = named(
   z
     .strictObject({
       state: z.enum(readinessStates),
-      // docs/how-to/check-readiness.md lists the codes.
+      // docs/reference/readiness.md lists the codes.
       code: z
         .string()
         .exactOptional()
