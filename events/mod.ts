@@ -275,6 +275,7 @@ export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
+export { controllerSources, type SiteController } from "./site-controller.ts";
 export {
   longStepMs,
   type StepTitle,

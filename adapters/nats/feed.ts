@@ -1,5 +1,5 @@
 import { headers } from "@nats-io/transport-node";
-import { type Controller, hourMs, type RuntimeContext, singleRecord } from "#events";
+import { hourMs, type RuntimeContext, type SiteController, singleRecord } from "#events";
 import type { EventFeed, PublicEvent } from "../operator/port.ts";
 import type { NatsAddress } from "./dial.ts";
 import { type Link, openLink } from "./link.ts";
@@ -20,7 +20,7 @@ export function feedController(
   { clock, site, store }: Pick<RuntimeContext, "clock" | "site" | "store">,
   feed: EventFeed,
   address: NatsAddress,
-): Controller {
+): SiteController {
   const connection = createReconnecting(() => openLink(address, `lightsout-${site}-feed`));
   /** Set while this instance leads. */
   let position: number | undefined;
@@ -46,6 +46,8 @@ export function feedController(
     name: "nats-feed",
     task: "publish events on NATS",
     runsOn: "leader",
+    // A stopping instance still leads, so no other instance would publish the events.
+    outlivesWorker: true,
     everyMs: saveEveryMs,
     retryMs: 2000,
     gatherMs: 50,

@@ -1,4 +1,4 @@
-import { type Controller, controllerHealth, lightsout, type Problem, patienceMs, type Round, type Stop, withinOr } from "#events";
+import { controllerHealth, lightsout, type Problem, patienceMs, type Round, type SiteController, type Stop, withinOr } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
@@ -24,13 +24,16 @@ const finishMs = 3000;
  *
  * @param everyMs how often the worker checks whether it leads
  */
-export function notifierController(context: NotifierContext, everyMs = 5000): Controller {
+export function notifierController(context: NotifierContext, everyMs = 5000): SiteController {
   let leading: Leading | undefined;
   return {
     name: controllerName,
     task: taskText(updateTask),
     listedAs: { kind: "notify", subject: updateTask },
     runsOn: "leader",
+    source: "notify",
+    // A stopping instance still leads, so no other instance would notify people.
+    outlivesWorker: true,
     everyMs: idleMs,
     retryMs: debounceMs + settleMs,
     leaderCheckMs: () => everyMs,

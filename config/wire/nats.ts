@@ -1,5 +1,5 @@
 import type { OperatorApi } from "#adapters/operator/port.ts";
-import type { Controller, Worker } from "#events";
+import type { SiteController, Worker } from "#events";
 import { keepRefused } from "#functions/operator/dead-letters.ts";
 import { triggerConnection } from "../schema/nats.ts";
 import type { Config } from "../schema/schema.ts";
@@ -9,8 +9,8 @@ import type { TokenUses } from "./token-uses.ts";
 
 /** The controllers that receive events from NATS and publish the feed there. */
 export interface NatsControllers {
-  readonly triggers?: Controller;
-  readonly feed?: Controller;
+  readonly triggers?: SiteController;
+  readonly feed?: SiteController;
 }
 
 /** Creates the controllers that the configuration needs. Connects to nothing. */

@@ -6,7 +6,7 @@ import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts"
 import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
-import { type Controller, memoize, milliseconds } from "#events";
+import { memoize, milliseconds, type SiteController } from "#events";
 import { leastGraceMs } from "#functions/recovery/grace.ts";
 import { formatIsoTimes } from "#plain";
 import { notifyLists } from "../schema/people.ts";
@@ -21,7 +21,7 @@ interface Parts extends Pick<NotifierContext, "runtime" | "operator" | "chats"> 
 }
 
 /** Creates the notifier. A site without addresses and without a heartbeat does not load this file. */
-export function tellPeople(config: Config, { crashes, everyMs, inventory, ...parts }: Parts): Controller {
+export function tellPeople(config: Config, { crashes, everyMs, inventory, ...parts }: Parts): SiteController {
   const { heartbeat } = config.notify;
   const detectionMs = Math.max(milliseconds(config.grace), leastGraceMs);
   const context: NotifierContext = {

@@ -1,10 +1,11 @@
-import { type Controller, RecordedError, type Round, runController } from "../controller.ts";
+import { RecordedError, type Round, runController } from "../controller.ts";
 import { blockingControllerProblems, createControllerProblems } from "../controller-problems.ts";
 import { explain } from "../errors.ts";
 import { gpusRecord } from "../gpus.ts";
 import { healthOutline } from "../health-outline.ts";
 import { type RecordFilter, recordChanges, watchAll } from "../inputs.ts";
 import { alertsRecord, powerRecord } from "../power-seen.ts";
+import type { SiteController } from "../site-controller.ts";
 import type { Stop } from "../store.ts";
 import { isAcceptanceKey } from "./acceptances.ts";
 import type { Problem } from "./problem.ts";
@@ -29,7 +30,7 @@ const gatherMs = 3000;
  * Keeps the list of what needs a person up to date. Only one worker, the one whose lease comes first, updates the
  * entries from the store and `sources`. What only this process knows comes from `own`, and leaves the list when the process ends.
  */
-export function attentionController(options: AttentionOptions): Controller {
+export function attentionController(options: AttentionOptions): SiteController {
   const { localProblems } = options.runtime;
   localProblems.report("controllers", () => blockingControllerProblems(options.runtime));
   // Stored, so that the leader notifies people of what another instance has found.
@@ -48,6 +49,8 @@ export function attentionController(options: AttentionOptions): Controller {
     name: "attention",
     task: "update the attention list",
     runsOn: "all",
+    // A stopping instance still leads, so no other instance would update the list.
+    outlivesWorker: true,
     isCritical: true,
     everyMs,
     gatherMs,

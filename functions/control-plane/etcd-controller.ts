@@ -1,4 +1,4 @@
-import { type Controller, messageOf, type Problem, type RuntimeContext } from "#events";
+import { messageOf, type Problem, type RuntimeContext, type SiteController } from "#events";
 import type { Ports } from "../define.ts";
 import { askMembers, canAskEtcd, combineAnswers, controlPlanesOf, etcdOf } from "../probes/etcd-picture.ts";
 import { etcdProblems, isEtcdWell } from "./etcd-problems.ts";
@@ -9,12 +9,13 @@ import { lastEtcdReading, storeEtcdReading } from "./records.ts";
  * Reads the members and alarms of etcd, and reports faults that Ready Nodes do not reveal. `undefined` if etcd cannot be queried at this
  * site.
  */
-export function etcdController(runtime: RuntimeContext, ports: Ports): Controller | undefined {
+export function etcdController(runtime: RuntimeContext, ports: Ports): SiteController | undefined {
   if (!canAskEtcd(ports) || controlPlanesOf(ports).length === 0) return undefined;
   return {
     name: "etcd",
     task: "watch etcd",
     runsOn: "leader",
+    source: "etcd",
     everyMs: 60_000,
     async reconcile({ signal }): Promise<void> {
       const answers = await askMembers(controlPlanesOf(ports), etcdOf(ports), signal);

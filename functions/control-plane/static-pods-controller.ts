@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { type Controller, LightsoutError, type Problem, type RuntimeContext } from "#events";
+import { LightsoutError, type Problem, type RuntimeContext, type SiteController } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { explainFailure, readServerComponents } from "./components.ts";
@@ -10,7 +10,7 @@ import { type PodsReading, staticPodProblems } from "./static-pods-problems.ts";
 const atOnce = 8;
 
 /** Reports an API server, controller manager or scheduler that does not run. `undefined` if the inventory has no control plane. */
-export function staticPodsController(runtime: RuntimeContext, ports: Ports): Controller | undefined {
+export function staticPodsController(runtime: RuntimeContext, ports: Ports): SiteController | undefined {
   const names = controlPlanesOf(ports);
   if (names.length === 0) return undefined;
   const readings = new Map<string, PodsReading>();
@@ -18,6 +18,7 @@ export function staticPodsController(runtime: RuntimeContext, ports: Ports): Con
     name: "static-pods",
     task: "watch the static pods of the control plane",
     runsOn: "leader",
+    source: "static-pods",
     everyMs: 60_000,
     lead: () => () => readings.clear(),
     reconcile: ({ each, signal }) =>

@@ -2,7 +2,6 @@ import type { Cluster } from "#adapters/cluster/port.ts";
 import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
-  type Controller,
   groupByPlace,
   lightsout,
   machineRecord,
@@ -10,6 +9,7 @@ import {
   program,
   type RuntimeContext,
   resyncMs,
+  type SiteController,
   withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -30,7 +30,7 @@ const lastingHours = 4;
 const atOnce = 16;
 
 /** Reports Ready Nodes that a person or another controller has left cordoned. It never removes such a cordon. */
-export function cordonsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
+export function cordonsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): SiteController {
   const { clock, picture, site, store } = runtime;
 
   /** The Nodes that someone else has cordoned, by machine; `undefined` while the cluster does not answer. */
@@ -49,6 +49,7 @@ export function cordonsController(runtime: RuntimeContext, ports: Ports, observe
       name: "cordons",
       task: "watch for forgotten cordons",
       runsOn: "leader",
+      source: "cordons",
       everyMs: 2 * 60_000,
       async reconcile({ each }): Promise<number> {
         const nodes = cordonedNodes();

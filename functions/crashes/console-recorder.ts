@@ -1,6 +1,5 @@
 import type { SerialConsole } from "#adapters/power/port.ts";
 import {
-  type Controller,
   type ControllerContext,
   createRecords,
   encodeToken,
@@ -9,6 +8,7 @@ import {
   type LedgerEntry,
   type Round,
   type RuntimeContext,
+  type SiteController,
   shareOf,
   UnsupportedError,
   withTimeout,
@@ -38,7 +38,7 @@ export function consolesController(
     machines,
     output,
   }: { readonly machines: readonly string[]; readonly consoleOf: ConsoleOf | undefined; readonly output: RecentOutput },
-): Controller {
+): SiteController {
   const { clock, picture, store } = runtime;
   const failures = createRecords<Unrecorded>(store.kv, "outages");
   const recordings = machines.map((machine): Recording => ({ machine, retryAt: 0 }));
@@ -119,6 +119,7 @@ export function consolesController(
     name: "consoles",
     task: "record serial consoles",
     runsOn: "share",
+    source: "consoles",
     everyMs: 20_000,
     minPauseMs: (tookMs) => Math.min(1000, 20 * tookMs),
     watch({ wake }): () => Promise<unknown> {

@@ -1,12 +1,12 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import {
   acceptableProblems,
-  type Controller,
   type Fault,
   filterAsync,
   ignoreDeviceFailure,
   type Problem,
   type RuntimeContext,
+  type SiteController,
 } from "#events";
 import { trustNow } from "../fleet/restrictions.ts";
 import { describeDependency } from "./problems.ts";
@@ -29,7 +29,7 @@ export function dependenciesController(
   runtime: Pick<RuntimeContext, "picture" | "settings" | "store">,
   cluster: Pick<Cluster, "nodes" | "seen" | "services">,
   sources: DependencySources,
-): Controller {
+): SiteController {
   const { inventory, resolver } = sources;
   /** The last known Nodes and Services. They are kept while the API is down, which is when the dependencies matter. */
   let seen: Pick<ClusterAddresses, "nodes" | "services"> | undefined;
@@ -53,6 +53,7 @@ export function dependenciesController(
     name: "dependencies",
     task: "check whether it depends on the cluster",
     runsOn: "all",
+    source: "dependencies",
     everyMs,
     async reconcile({ signal }): Promise<number | undefined> {
       // Listing the endpoints reads the kubeconfig and visits every machine, so a round does it once.

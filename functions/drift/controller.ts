@@ -1,8 +1,8 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
-import { type Controller, resyncMs, storeChanges, type Worker, withRest } from "#events";
+import { resyncMs, type SiteController, storeChanges, type Worker, withRest } from "#events";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { compareAfterTrials, compareChanged } from "./comparisons.ts";
-import { findDrift } from "./problems.ts";
+import { driftSource, findDrift } from "./problems.ts";
 import { propose } from "./proposals.ts";
 import { createSurvey, isChanging, type Surveying } from "./survey.ts";
 
@@ -21,7 +21,7 @@ export function driftController(
   worker: Worker,
   ports: Surveying,
   { everyMs = 15_000, hasCluster = true, observed = ports.cluster }: Options = {},
-): Controller {
+): SiteController {
   const { runtime } = worker;
   const survey = createSurvey(runtime, ports, hasCluster);
   const reconcile = async (): Promise<number | undefined> => {
@@ -42,6 +42,8 @@ export function driftController(
       name: "drift",
       task: "compare the machines with their declared state",
       runsOn: "leader",
+      source: driftSource,
+      isDerived: true,
       everyMs,
       reconcile,
       problems: findDrift(survey, runtime, ports),

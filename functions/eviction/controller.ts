@@ -1,5 +1,5 @@
 import { type Cluster, hasEvictionCordon, type NodeView, type Picture } from "#adapters/cluster/port.ts";
-import { type Controller, evictedNodeReturned, minuteMs, type RuntimeContext, resyncMs, stableId } from "#events";
+import { evictedNodeReturned, minuteMs, type RuntimeContext, resyncMs, type SiteController, stableId } from "#events";
 import type { Ports } from "../define.ts";
 import { findEvictionProblems } from "./problems.ts";
 
@@ -10,7 +10,7 @@ const retryMs = 5 * minuteMs;
  * Node, so the cordon is also removed after Lightsout has crashed, or after `evictAfter` was unset. Another run that cordons the machine
  * takes over the cordon and removes it itself.
  */
-export function evictionsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
+export function evictionsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): SiteController {
   const { bus, clock, site } = runtime;
   const { evictions, inventory } = ports;
   const isUsed = inventory.machines().some(({ evictAfter }) => evictAfter !== undefined);
@@ -46,6 +46,7 @@ export function evictionsController(runtime: RuntimeContext, ports: Ports, obser
     name: "evictions",
     task: "uncordon machines that have returned after an early eviction",
     runsOn: "leader",
+    source: "evictions",
     everyMs: minuteMs,
     watch: ({ wake }) => observed.watch((picture) => onPicture(picture, wake)),
     async reconcile({ each }): Promise<number> {

@@ -1,7 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import {
   bucketCopy,
-  type Controller,
   encodeToken,
   explain,
   ignoreDeviceFailure,
@@ -12,6 +11,7 @@ import {
   type RuntimeContext,
   recordChanges,
   resyncMs,
+  type SiteController,
   shareOf,
   withRest,
 } from "#events";
@@ -29,7 +29,7 @@ const atOnce = 16;
 /**
  * Compares each machine's firmware with its declaration, hourly and when the declaration changes. Reports differences, but changes nothing.
  */
-export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Ports, "inventory" | "power">): Controller {
+export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Ports, "inventory" | "power">): SiteController {
   const { clock, picture, store } = runtime;
   const watched = ports.inventory
     .machines()
@@ -55,6 +55,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
       name: "firmware-drift",
       task: "compare firmware with its declaration",
       runsOn: "share",
+      isDerived: true,
       everyMs,
       async reconcile({ each, signal }): Promise<number | undefined> {
         const all = await lastCompared();

@@ -1,7 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { copyIdOf, type FollowedMachines, type FollowedSystem } from "#adapters/machineconfig/port.ts";
 import {
-  type Controller,
   defineTimers,
   encodeToken,
   explain,
@@ -10,6 +9,7 @@ import {
   LightsoutError,
   type Problem,
   type RuntimeContext,
+  type SiteController,
   talosVersionIn,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -36,7 +36,7 @@ const followTimers = defineTimers(() => ({
  * Saves the versions and the configuration of the machines with `talos.follow`. Every Lightsout instance keeps its own copies, because any
  * instance may run a rebuild, and the cluster's keys must stay out of the store. Returns `undefined` if no machine has `talos.follow`.
  */
-export function followController(runtime: RuntimeContext, ports: Following): Controller | undefined {
+export function followController(runtime: RuntimeContext, ports: Following): SiteController | undefined {
   const { claims, clock, picture } = runtime;
   const { followed } = ports.configs;
   const machines = ports.inventory.machines().flatMap(({ name }) => (followed?.has(name) ? name : []));
@@ -71,6 +71,7 @@ export function followController(runtime: RuntimeContext, ports: Following): Con
     name: "follow",
     task: "save the configurations of followed machines",
     runsOn: "all",
+    source: "follow",
     everyMs: settleMs / 2,
     async reconcile({ each, signal }): Promise<void> {
       const ledger = await picture.records<LedgerEntry>("ledger");

@@ -2,7 +2,6 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import {
   alertsRecord,
   bucketCopy,
-  type Controller,
   type ControllerContext,
   createGpuRecords,
   encodeToken,
@@ -16,6 +15,7 @@ import {
   openFaults,
   type Round,
   type RuntimeContext,
+  type SiteController,
   type Stop,
   shareOf,
 } from "#events";
@@ -24,6 +24,7 @@ import { addStreamed, withSerials } from "./faults.ts";
 import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { lacksOf } from "./offered.ts";
+import { findInGpus } from "./problems.ts";
 
 /** How often the machines are divided among the Lightsout instances, and their Nodes are checked for changes. */
 const roundMs = 20_000;
@@ -73,7 +74,7 @@ export function gpusController(
   runtime: Runtime,
   ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">,
   onKernelLine?: (machine: string, line: string) => void,
-): Controller {
+): SiteController {
   const { clock, picture, store } = runtime;
   const records = createGpuRecords(store);
   let wake: (() => void) | undefined;
@@ -234,7 +235,12 @@ export function gpusController(
     name: "gpus",
     task: "watch GPUs for faults",
     runsOn: "share",
+    source: "gpus",
+    isDerived: true,
+    // A stopping instance keeps its share of the machines, so no other instance would watch their GPUs.
+    outlivesWorker: true,
     everyMs: roundMs,
+    problems: () => findInGpus(runtime, ports),
     watch(context: ControllerContext): Stop {
       wake = context.wake;
       void context.track("removed machines", forgetRemoved);

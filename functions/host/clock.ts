@@ -10,6 +10,7 @@ import {
   type RuntimeContext,
   recordChanges,
   resyncMs,
+  type SiteController,
   saveTimers,
 } from "#events";
 
@@ -25,7 +26,7 @@ export function clockController(
   { clock, localProblems, picture }: Pick<RuntimeContext, "clock" | "localProblems" | "picture">,
   cluster: Pick<Cluster, "clockOffset">,
   host: string,
-): Controller {
+): SiteController {
   let current: readonly Problem[] = [];
   let offset: Offset;
   let readings = 0;
@@ -36,6 +37,8 @@ export function clockController(
     name: "clock",
     task: "check its clock",
     runsOn: "all",
+    // The runs that a stopping instance waits for still depend on its clock.
+    outlivesWorker: true,
     everyMs: 60_000,
     async reconcile({ signal }): Promise<void> {
       // An outage of the API is reported as another problem. The clock is still wrong during an outage, so keep a measured offset. Drop an

@@ -1,5 +1,5 @@
 import type { Resolver } from "#adapters/dns/port.ts";
-import { type Controller, encodeToken, lightsout, listed, minuteMs, type Problem, problemId, type RuntimeContext } from "#events";
+import { encodeToken, lightsout, listed, minuteMs, type Problem, problemId, type RuntimeContext, type SiteController } from "#events";
 
 /** A problem is reported only after this many failed rounds in a row, so that the restart of a DNS server does not notify anyone. */
 const minRounds = 3;
@@ -13,7 +13,7 @@ export function dnsController(
   resolver: Resolver,
   names: readonly string[],
   host: string,
-): Controller {
+): SiteController {
   let current: readonly Problem[] = [];
   let rounds = 0;
   localProblems.report("dns", () => current);
@@ -23,6 +23,8 @@ export function dnsController(
     name: "dns",
     task: "save the addresses that it needs while DNS is down",
     runsOn: "all",
+    // The runs that a stopping instance waits for still resolve host names.
+    outlivesWorker: true,
     // Every minute for up to 2,000 names, rising to every five minutes at 10,000 names.
     everyMs: minuteMs * Math.min(5, Math.max(1, names.length / 2000)),
     async reconcile({ signal }): Promise<number | undefined> {

@@ -1,4 +1,4 @@
-import { type Controller, explain, humanDuration, type LocalProblem, lightsout, type RuntimeContext, withinOr } from "#events";
+import { explain, humanDuration, type LocalProblem, lightsout, type RuntimeContext, type SiteController, withinOr } from "#events";
 
 const timeoutMs = 20_000;
 
@@ -6,7 +6,7 @@ const timeoutMs = 20_000;
 export function storeController(
   { clock, localProblems, store }: Pick<RuntimeContext, "clock" | "localProblems" | "store">,
   host: string,
-): Controller {
+): SiteController {
   let current: readonly LocalProblem[] = [];
   localProblems.report("store", () => current);
   const common = { subject: host, machines: [], commands: [lightsout("doctor")] };
@@ -31,6 +31,8 @@ export function storeController(
     name: "store-health",
     task: "check its store",
     runsOn: "all",
+    // The runs that a stopping instance waits for still need the store.
+    outlivesWorker: true,
     everyMs: 30_000,
     async reconcile(): Promise<void> {
       const checked = check().catch((error: unknown) => cannotWrite(explain(error)));

@@ -1,4 +1,4 @@
-import { type Controller, type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext } from "#events";
+import { type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext, type SiteController } from "#events";
 import type { Ports } from "../define.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
 import { coverageKey, patternsRecord, readOutageLog } from "./records.ts";
@@ -12,7 +12,7 @@ const settleMs = 3 * 60_000;
 export function outagePatternsController(
   runtime: RuntimeContext,
   { cluster, inventory }: Pick<Ports, "cluster" | "inventory">,
-): Controller {
+): SiteController {
   const { clock, picture, store } = runtime;
   let problems: Problem[] | undefined;
   /** The number of pods of each workload. It is cached, because counting lists all pods in the workload's namespace. */
@@ -33,6 +33,7 @@ export function outagePatternsController(
     name: "outage-patterns",
     task: "find repeated outages",
     runsOn: "leader",
+    source: "outage-patterns",
     everyMs: 5 * 60_000,
     minPauseMs: () => 60_000,
     lead({ wake }: ControllerContext): () => void {

@@ -1,6 +1,5 @@
 import { type Cluster, isShuttingDown, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
-  type Controller,
   type ControllerContext,
   clusterSeen,
   endLoss,
@@ -12,11 +11,13 @@ import {
   lastDisruption,
   nextRounds,
   nodeLostBefore,
+  type ProblemSource,
   type Round,
   type Runs,
   type RuntimeContext,
   readJournal,
   reportLosses,
+  type SiteController,
   type Stop,
   stableId,
 } from "#events";
@@ -42,7 +43,7 @@ const wantedOffMs = 60_000;
 const shutdownMs = 60_000;
 
 /** The controller that detects lost (unresponsive) machines. */
-export interface LossWatcher extends Controller {
+export interface LossWatcher extends SiteController {
   /** Checks for losses now, because there is new evidence. */
   wake(): void;
 }
@@ -65,6 +66,8 @@ export function recoveryController(options: {
   evidence?: Evidence | undefined;
   /** The shortest pause between two checks for losses. Default 1 second. */
   tickMs?: number;
+  /** The problems of the cluster, from `findInCluster`. They may depend only on the store and the Nodes. */
+  problems?: ProblemSource;
 }): LossWatcher {
   const { cluster, runtime, tickMs = 1000 } = options;
   const { clock, bus, log } = runtime;
@@ -321,6 +324,9 @@ export function recoveryController(options: {
     name: "recovery",
     task: "detect lost machines",
     runsOn: "all",
+    source: "cluster",
+    isDerived: true,
+    ...(options.problems && { problems: options.problems }),
     isCritical: true,
     everyMs: tickMs,
     firstAfterMs: tickMs,

@@ -1,12 +1,12 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
-  type Controller,
   type ControllerContext,
   defineTimers,
   ignoreDeviceFailure,
   type Round,
   type RuntimeContext,
   resyncMs,
+  type SiteController,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { type Lease, leaseTimers } from "../fleet/leases.ts";
@@ -54,7 +54,7 @@ export function lateLeasesController(options: {
   onProvenOff: () => void;
   /** The shortest pause while no machine is probed. Default 1 second. */
   tickMs?: number | undefined;
-}): Controller {
+}): SiteController {
   const { evidence, limits, ports, runtime, tickMs = 1000 } = options;
   const { clock } = runtime;
   const timers = () => leaseTimers(runtime);
@@ -191,6 +191,7 @@ export function lateLeasesController(options: {
     name: "late-leases",
     task: "probe machines whose lease is late",
     runsOn: "all",
+    source: "late-leases",
     everyMs: tickMs,
     watch: ({ wake }) => options.cluster.watch((picture) => onPicture(picture, wake)),
     problems: async () => (isResumed ? findUnnoticedSilence(runtime, nodes, ports.inventory) : undefined),

@@ -1,7 +1,6 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
-  type Controller,
   type ControllerContext,
   ignoreDeviceFailure,
   noteDisproved,
@@ -10,6 +9,7 @@ import {
   type Round,
   type RuntimeContext,
   resyncMs,
+  type SiteController,
   watchAll,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -33,7 +33,7 @@ export function proofsController(options: {
   runtime: RuntimeContext;
   ports: Ports;
   evidence: Evidence;
-}): Controller {
+}): SiteController {
   const { evidence, ports, runtime } = options;
   const { claims, clock, ledger, picture, store } = runtime;
   const falseOffs = createFalseOffs(runtime, ports);
@@ -116,6 +116,7 @@ export function proofsController(options: {
     name: "proofs",
     task: "check that machines which read Off are off",
     runsOn: "leader",
+    isDerived: true,
     everyMs,
     gatherMs: 1000,
     problems: findFalseProofs(runtime, ports.inventory),

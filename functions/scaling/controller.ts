@@ -2,11 +2,11 @@ import type { Load } from "#adapters/scheduling/port.ts";
 import {
   type AgeTimers,
   type Bucket,
-  type Controller,
   type ControllerContext,
   defineTimers,
   listed,
   type RuntimeContext,
+  type SiteController,
   scaleUpRequested,
   sleepRequested,
   stableId,
@@ -45,7 +45,7 @@ const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGAT
  *
  * @param quietMs the time between two rounds if nothing changes and no machine is needed
  */
-export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Controller | undefined> {
+export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<SiteController | undefined> {
   const { clock, picture } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
@@ -60,6 +60,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
     name: "scaling",
     task: "decide which machines wake or sleep",
     runsOn: "leader",
+    source: "capacity",
     everyMs: quietMs,
     retryMs: busyMs,
     leaderCheckMs: idleMs,

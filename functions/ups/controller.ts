@@ -1,6 +1,5 @@
 import {
   bucketCopy,
-  type Controller,
   createRecords,
   defineTimers,
   explain,
@@ -11,6 +10,7 @@ import {
   type Round,
   type RuntimeContext,
   renderProblem,
+  type SiteController,
   type Worker,
 } from "#events";
 import { blackoutRecord } from "../blackout/records.ts";
@@ -41,7 +41,7 @@ export function upsController(
   worker: Worker,
   ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">,
   everyMs = 5000,
-): Controller {
+): SiteController {
   const { runtime } = worker;
   const { attention, clock, picture } = runtime;
   const { supplies } = ports;
@@ -69,6 +69,8 @@ export function upsController(
     name: "ups",
     task: "watch the UPS",
     runsOn: "leader",
+    // A stopping instance still leads, so no other instance would react to a power failure.
+    outlivesWorker: true,
     isCritical: true,
     everyMs,
     // A battery leaves no time for a backoff.
@@ -84,14 +86,22 @@ export function upsController(
 export function upsStorageController(
   { picture, store }: Pick<RuntimeContext, "picture" | "store">,
   ports: Pick<Ports, "inventory" | "storage">,
-): Controller {
+): SiteController {
   const { inventory } = ports;
   const reconcile = async ({ signal }: Round): Promise<void> => {
     const found = [...(await ports.storage.nodes(signal)).keys()].flatMap((node) => inventory.byNode(node)?.name ?? []).toSorted();
     if ([...(await picture.records<LedgerEntry>("ledger")).values()].some(({ value }) => value.shed)) return;
     await createRecords<string[]>(store.kv, "capacity").change(storageKey, (now = []) => (isSameJson(now, found) ? undefined : found));
   };
-  return { name: "ups-storage", task: "record which machines hold storage", runsOn: "all", everyMs: askClusterMs, reconcile };
+  return {
+    name: "ups-storage",
+    task: "record which machines hold storage",
+    runsOn: "all",
+    // The UPS controller outlives the worker, and needs this record to order a shutdown.
+    outlivesWorker: true,
+    everyMs: askClusterMs,
+    reconcile,
+  };
 }
 
 /**

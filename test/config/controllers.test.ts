@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
 import { createArms } from "#adapters/netboot/arms.ts";
-import { type Controller, controllerHealth, createAttention, isBroken, isLeader } from "#events";
+import { type Controller, controllerHealth, controllerSources, createAttention, isBroken, isLeader } from "#events";
 import { createFakeUps } from "#functions/testing/mod.ts";
 import { assemble } from "../functions/assemble.ts";
-import { startControllers } from "../functions/controllers.ts";
+import { only, startControllers } from "../functions/controllers.ts";
 import { nothing, startSite } from "../functions/repair/site.ts";
 import { type Rig, startRig } from "../functions/rig.ts";
 import { scaleOf } from "../functions/scaling/site.ts";
@@ -59,6 +59,27 @@ test.for([
     broken.clear();
     await rig.until(`${name} is cleared`, () => isClear(rig), 10 * minutes);
   }
+});
+
+test("the controllers declare their stored sources, which are derived, and which outlive the worker", async () => {
+  const { controllers } = await startAll();
+  const namesWith = (trait: string) => controllers.filter((controller) => controller[trait]).map(({ name }) => name);
+  const renamed = controllers.flatMap(({ name, source = name }) => (source === name ? [] : `${name}: ${source}`));
+  expect(renamed).toEqual(["recovery: cluster", "scaling: capacity"]);
+  expect(namesWith("isDerived")).toEqual(["proofs", "recovery", "blackout", "firmware-drift", "gpus", "drift"]);
+  expect(namesWith("outlivesWorker")).toEqual(["store-health", "power", "talos", "gpus", "ups", "ups-storage", "attention"]);
+});
+
+test("the entries of a controller that is switched off end, and those of an unknown source stay", async () => {
+  const rig = await startRig({ machines: ["a"] });
+  const { attention } = rig.runtime;
+  for (const source of [...controllerSources, "unknown"]) {
+    await attention.sync(source, [{ id: `old/${source}`, severity: "news", what: "An old problem", machines: [], commands: [] }]);
+  }
+  expect(await attention.all()).toHaveLength(19);
+  onTestFinished(await startControllers(rig, { watchesCluster: false, adapt: only(["attention"]) }));
+  await rig.clock.sleep(minutes);
+  expect(await attention.all()).toMatchObject([{ id: "old/unknown" }]);
 });
 
 test("a controller that fails on an instance that does not lead is listed, and its metric is 0", async () => {

@@ -1,5 +1,5 @@
 import { parseConfig } from "#config/load.ts";
-import { startWatchers } from "#config/wire/watchers.ts";
+import { startWatchers } from "#config/wire/start-watchers.ts";
 import type { Controller, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { guardsOf } from "./assemble.ts";

@@ -16,8 +16,8 @@ import { machinesOf, patienceOf } from "#config/wire/machines.ts";
 import { tellPeople } from "#config/wire/notifier.ts";
 import { stormLimits } from "#config/wire/policy.ts";
 import { createSiteWorker } from "#config/wire/site-worker.ts";
+import { startWatchers } from "#config/wire/start-watchers.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
-import { startWatchers } from "#config/wire/watchers.ts";
 import {
   type Accepted,
   type Controller,

@@ -1,4 +1,4 @@
-import { type Controller, lightsout, minuteMs, type Problem } from "#events";
+import { lightsout, minuteMs, type Problem, type SiteController } from "#events";
 import { ProblemError } from "../problem.ts";
 import { redirectUriOf, type SignOnSettings } from "./settings.ts";
 
@@ -6,13 +6,14 @@ import { redirectUriOf, type SignOnSettings } from "./settings.ts";
 const roundsPerSecretCheck = 12;
 
 /** Checks that the provider responds and accepts the client secret, so that you learn of a failure before somebody needs to log in. */
-export function signOnController(settings: SignOnSettings, publicUrl?: string): Controller {
+export function signOnController(settings: SignOnSettings, publicUrl?: string): SiteController {
   let problems: readonly Problem[] | undefined;
   let goodRounds = 0;
   return {
     name: "sign-on",
     task: "check the single sign-on provider",
     runsOn: "leader",
+    source: "sign-on",
     firstAfterMs: minuteMs,
     everyMs: 5 * minuteMs,
     async reconcile({ signal }): Promise<void> {

@@ -1,0 +1,49 @@
+import { finderOf } from "#adapters/inventory/mod.ts";
+import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
+import type { ProblemSource } from "#events";
+import { findUncordoned, rejectedChanges } from "#functions/cordons/problems.ts";
+import { findFaultyParts } from "#functions/diagnosis/faulty-parts.ts";
+import { findSetAside } from "#functions/gpus/repair-needs.ts";
+import { findMissingCluster } from "#functions/install/problems.ts";
+import { findFailedTaint } from "#functions/recovery/failed-taint.ts";
+import { findNewNodes } from "#functions/recovery/new-nodes.ts";
+import { findUnstableApi } from "#functions/recovery/unstable-api.ts";
+import { functionProblems } from "#functions/supervision/problems.ts";
+import { findUpsFaults } from "#functions/ups/fault-problems.ts";
+import type { Config } from "../schema/schema.ts";
+import { differentMachines, expiringLogins, missingSnapshots } from "./attention.ts";
+import type { WatcherOptions } from "./watchers.ts";
+
+/** The sources of problems that need no loop of their own, and depend only on the store and the Nodes. */
+export function derivedSources(config: Config, { ports, worker: { runtime } }: WatcherOptions): Record<string, ProblemSource> {
+  return {
+    functions: functionProblems(runtime),
+    "new-nodes": async () =>
+      config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
+    "bmc-events": findInBmcEvents(runtime, finderOf(ports.inventory)),
+    "faulty-parts": () => findFaultyParts(runtime, ports),
+    "failed-taint": () => findFailedTaint(runtime, ports),
+    "rejected-change": rejectedChanges(runtime),
+    uncordoned: () => findUncordoned(runtime, ports),
+    "gpus-aside": () => findSetAside(ports),
+  };
+}
+
+/** The other sources of problems that need no loop of their own. */
+export function polledSources(config: Config, options: WatcherOptions): Record<string, ProblemSource> {
+  const { ports } = options;
+  const { runtime } = options.worker;
+  return {
+    ...options.sources,
+    snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
+    logins: expiringLogins(config, ports.talos, runtime.clock),
+    "ups-faults": () => findUpsFaults(runtime, ports.supplies),
+    "cluster-unstable": async () => findUnstableApi(runtime),
+    workers: () => differentMachines(runtime.store),
+    "no-cluster": () => findMissingCluster(runtime, ports),
+    // Ends the entry of a broker that was removed from the configuration.
+    ...(!config.mqtt && { mqtt: async () => [] }),
+    // Ends the entries of a UPS that was removed from the configuration.
+    ...(ports.supplies.length === 0 && { ups: async () => [] }),
+  };
+}
