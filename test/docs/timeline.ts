@@ -20,8 +20,8 @@ export interface Timeline {
 }
 
 const width = 830;
-const left = 160;
-const right = 800;
+const left = 172;
+const right = 796;
 const rowHeight = 19;
 const barHeight = 26;
 
