@@ -37,7 +37,7 @@ cluster:
 trust: observe                   # observe: only report; ask: require approval; auto: act automatically
 evictAfter: 30s                  # at trust auto, evict the stateless pods of a machine that is silent for this long
 # patience: 5m                   # grace period for an unresponsive machine to come back on its own; default: learned from its boots
-# grace: 2m                      # no Node is treated as unresponsive for this long after a start or a Kubernetes API outage
+# grace: 2m                      # startup delay: no Node is treated as unresponsive for this long after a start or a Kubernetes API outage
 # secrets: { tickets: "${env:TICKETS_TOKEN}" }   # for your functions: ports.secrets.get("tickets")
 # stopFile: ./STOP               # while this file exists, Lightsout does nothing:  touch STOP
 

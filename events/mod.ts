@@ -210,6 +210,7 @@ export { restartedBy, restartedOtherwise, restartsMachine } from "./restarts.ts"
 export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./rounds.ts";
+export { guardText, runText } from "./run-words.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
 export { Approved } from "./runtime/approved.ts";

@@ -1,6 +1,6 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
 import type { Entry, Obligation, RunSummary, Titled, Verdict } from "#events";
-import { humanDuration, isObject, titledReason, undoneIn, undoneWords } from "#plain";
+import { humanDuration, isObject, runText, titledReason, undoneIn, undoneWords } from "#plain";
 import type { Line } from "./layout.ts";
 import { createProgress, type Progress } from "./progress.ts";
 import { paint, timeText } from "./text.ts";
@@ -16,11 +16,17 @@ const good = (text: string) => paint("green", text);
 const bad = (text: string) => paint("red", text);
 const warning = (text: string) => paint("yellow", text);
 
-const verbs = { allow: "allows", refuse: "refuses", wait: "delays", ask: "requires approval", observe: "only observes" } as const;
+export const verdictVerbs = {
+  allow: "allows",
+  refuse: "refuses",
+  wait: "delays",
+  ask: "requires approval",
+  observe: "only observes",
+} as const;
 
 /** A guard's verdict as a line. */
 export const verdictText = ({ guard, says, reason }: Verdict): string =>
-  `${guard} ${says === "allow" ? verbs.allow : warning(verbs[says])}: ${reason}`;
+  `${guard} ${says === "allow" ? verdictVerbs.allow : warning(verdictVerbs[says])}: ${reason}`;
 
 /** The verdicts that block an act, refusals first. */
 export const blocking = (verdicts: readonly Verdict[]): Verdict[] =>
@@ -93,11 +99,13 @@ export function journalLines(journal: readonly Titled<Entry>[], now: number, opt
 /** Returns a function that gives the lines of a run's entries, in their order. A time has its date if that is not the one before. */
 function createJournalLines(now: number, { all, cause }: JournalOptions): (entry: Titled<Entry>) => Line[] {
   let before = now;
+  let wasReleased = false;
   const indent = 10;
   return (entry) => {
     const [time = "", day] = timeText(entry.at, before).split(" ").toReversed();
     before = entry.at;
-    const head = `${paint("dim", time)}  ${entryText(entry, cause?.text, !all && entry.rawResult === true)}`;
+    const head = `${paint("dim", time)}  ${entryText(entry, cause?.text, !all && entry.rawResult === true, wasReleased)}`;
+    wasReleased = entry.is === "released";
     const verdicts = entry.is === "judged" || (all && entry.is === "intent") ? entry.verdicts : [];
     return [
       ...(day === undefined ? [] : [paint("dim", day)]),
@@ -107,18 +115,25 @@ function createJournalLines(now: number, { all, cause }: JournalOptions): (entry
   };
 }
 
-function entryText(entry: Entry, cause: string | undefined, isBrief: boolean): string {
+/** A reload and an orderly restart both release their runs, and the journal does not record which of them it was. */
+export const releaseText = "paused for a reload or restart";
+
+/** Why another instance has the run now. An instance that has crashed or lost its store has not released the run. */
+export const takeoverText = (wasReleased: boolean): string =>
+  wasReleased ? "continued after a reload or restart" : "taken over from a Lightsout instance that stopped";
+
+function entryText(entry: Entry, cause: string | undefined, isBrief: boolean, wasReleased: boolean): string {
   switch (entry.is) {
     case "started":
-      return `started: ${entry.function} for ${entry.key}, ${cause ?? `triggered by the event ${entry.event.type}`}`;
+      return `started: ${runText(entry)}, ${cause ?? `triggered by the event ${entry.event.type}`}`;
     case "interrupted":
       return `${warning("interrupted")}: ${entry.reason}`;
     case "restarted":
       return `restarted with revision ${entry.revision}`;
     case "fenced":
-      return `taken over from ${entry.victim}`;
+      return takeoverText(wasReleased);
     case "released":
-      return "released: this Lightsout instance is stopping, and another will continue the run";
+      return releaseText;
     case "inherited":
       return `inherited cleanup from run ${entry.from.slice(0, 12)}: ${entry.obligations.map(({ kind }) => marks[kind] ?? kind).join(", ") || "nothing"}`;
     case "done": {
@@ -183,9 +198,9 @@ export function nextLines(run: string, waiting: Extract<Entry, { is: "asked" | "
 }
 
 /** A run in one line, without its reason. */
-export const summaryLine = ({ function: name, key, run, status, step, title = step }: RunSummary): string =>
-  `${run}  ${name} for ${key}: ${status}${title === undefined ? "" : ` at "${title}"`}`;
+export const summaryLine = ({ run, status, step, title = step, ...about }: RunSummary): string =>
+  `${run}  ${runText(about)}: ${status}${title === undefined ? "" : ` at "${title}"`}`;
 
 /** What a run does or how it ended. A server of an earlier release tells no story. */
 export const saysOf = ({ says, summary }: Partial<RunStory> & { readonly summary: RunSummary }): string =>
-  says ?? `${summary.function} for ${summary.key}: ${summary.reason}`;
+  says ?? `${runText(summary)}: ${summary.reason}`;

@@ -40,7 +40,7 @@ export function machineLines(machines: readonly MachineRow[], { explained = fals
   ];
 }
 
-const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST", "TALOS", "K8S", "RECOVERY"];
+const narrowHeads = ["MACHINE", "READY", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST", "TALOS", "K8S", "RECOVERY"];
 /** What is wrong in these columns is also said beneath the table. A failed identity check keeps its column. */
 const spareOf = (machines: readonly MachineRow[]): string[] => [
   ...(machines.some(({ identity }) => identity === "contradicts") ? [] : ["IDENTITY"]),

@@ -13,6 +13,7 @@ import {
   personText,
   plural,
   readDuration,
+  runText,
   sleepRequested,
   wakeRequested,
 } from "#events";
@@ -104,7 +105,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
     if (machine !== undefined) await operator.held(machine);
     const lines: string[] = [];
     for await (const { function: name, key, reason, startedAt, status } of operator.runs(machine)) {
-      lines.push(cut(`${policy.localTime(Date.parse(startedAt))} ${name} for ${key}, ${status}: ${reason}`, 190));
+      lines.push(cut(`${policy.localTime(Date.parse(startedAt))} ${runText({ function: name, key })}, ${status}: ${reason}`, 190));
       if (lines.length === maxListed) break;
     }
     return lines.length === 0 ? ["No runs yet."] : lines;

@@ -10,6 +10,7 @@ import {
   noAnswer,
   personText,
   type RunSummary,
+  runText,
 } from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
@@ -73,14 +74,20 @@ async function readDecision(
   const about = `${name}${placeOf(key) ? ` for ${key}` : ""} (${policy.localTime(next.at)})`;
   const answersAll = items.every(({ machines, severity }) => severity !== "urgent" || machines.includes(key));
   if (next.is === "finished" && next.status === "cancelled")
-    return [{ note: `Somebody cancelled ${about}.`, answersAll, knows: [leftAlone(key)] }];
+    return [{ note: cancelledText(about, next.reason), answersAll, knows: [leftAlone(key)] }];
   if (next.is !== "decided") return [];
   if (!isDecidedByPerson(next)) {
     const note = next.who === noAnswer ? `Nobody has answered ${about}.` : `The approval request of ${about} is no longer needed.`;
     return [{ note, answersAll: false, knows: [] }];
   }
   const [did, knows] = next.approved ? ["approved", approvedFor(key)] : ["declined", leftAlone(key)];
-  return [{ note: `${next.who} ${did} ${about}.`, answersAll, knows: [knows] }];
+  return [{ note: `${personText(next.who)} ${did} ${about}.`, answersAll, knows: [knows] }];
+}
+
+/** The journal names the sender of a cancellation only in its reason, as `by <name>` or `by <name>: <why>`. */
+function cancelledText(about: string, reason = "no reason was recorded"): string {
+  const who = /^by (.+?)(?:: |$)/.exec(reason)?.[1];
+  return who === undefined ? `${about} was cancelled: ${reason}.` : `${personText(who)} cancelled ${about}.`;
 }
 
 /** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
@@ -90,8 +97,7 @@ export function runsOf(matter: Notification, unfinished: Iterable<RunSummary>): 
 }
 
 /** What a message says while Lightsout works. It names no steps, because services limit the number of edits. */
-export const workingText = (runs: readonly RunSummary[]): string =>
-  `In progress: ${listed(runs.map((run) => `${run.function} for ${run.key}`))}.`;
+export const workingText = (runs: readonly RunSummary[]): string => `In progress: ${listed(runs.map((run) => runText(run)))}.`;
 
 /** The newest run that a matter has followed, whether it has succeeded, and whether it is a failed recovery whose problem has cleared since. */
 async function readLastRun({ runs, stateSince }: Notification, operator: NotifierContext["operator"]) {
@@ -120,7 +126,7 @@ export async function readEnding(matter: Notification, { operator, placeOf }: No
   const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
   const isBack = (isOk || isOutdated) && rows.length > 0 && rows.every(isInService);
   if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
-  const says = summary && ((await operator.story?.(summary))?.says ?? `${summary.function} for ${summary.key}: ${summary.reason}`);
+  const says = summary && ((await operator.story?.(summary))?.says ?? `${runText(summary)}: ${summary.reason}`);
   const text = says ? `${says.replace(/\.$/, "")}.` : `No longer needs attention: ${matter.text}`;
   return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };
 }

@@ -80,7 +80,7 @@ export const writtenConfig = section({
   grace: duration("2h")
     .prefault("2m")
     .describe(
-      "How long to wait before treating any Node as unresponsive after a start, a resume, a clock jump or a Kubernetes API outage. Values below 15s are raised to 15s.",
+      "Startup delay: how long to wait before treating any Node as unresponsive after a start, a resume, a clock jump or a Kubernetes API outage. Values below 15s are raised to 15s.",
     ),
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
   talos: talos.optional().describe("Talos credentials and installation settings."),

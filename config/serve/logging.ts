@@ -1,5 +1,5 @@
 import { type DestinationStream, pino } from "pino";
-import { stepText } from "#adapters/cli/journal.ts";
+import { releaseText, stepText, takeoverText } from "#adapters/cli/journal.ts";
 import type { LogLevel } from "#adapters/cli/log-levels.ts";
 import { paint, printable, shortened } from "#adapters/cli/mod.ts";
 import { createProgress, type Progress } from "#adapters/cli/progress.ts";
@@ -16,7 +16,7 @@ const levelColours = { debug: "cyan", warn: "yellow", error: "red" } as const;
 const most = 2000;
 
 /** Formats a journal entry as one line for a person. Returns `undefined` for entries that only machines need. */
-function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
+function formatFact(fact: Titled<Fact> & { readonly wasReleased?: boolean }, isBrief = false): string | undefined {
   switch (fact.is) {
     case "started":
       return fact.event.type === fact.function ? "run started" : `run started by the event ${fact.event.type}`;
@@ -53,7 +53,7 @@ function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
     case "restarted":
       return "run restarted";
     case "fenced":
-      return "taken over from a Lightsout instance that stopped";
+      return takeoverText(fact.wasReleased === true);
     default:
       return undefined;
   }
@@ -66,7 +66,7 @@ function bookkeeping(fact: Fact): string {
   if (fact.is === "inherited") return `took over the pending cleanup of run ${fact.from}`;
   if (fact.is === "resumed") return `checking whether this action took effect: ${stepText(fact)}`;
   if (fact.is === "word") return `${fact.who} reported the outcome of ${stepText(fact)}: ${fact.word}`;
-  return fact.is === "released" ? "this instance is stopping; another will continue the run" : fact.is;
+  return fact.is === "released" ? releaseText : fact.is;
 }
 
 /** A step that takes longer than this is shown while it is in progress. */
@@ -88,7 +88,8 @@ export function terminalLog(out: (line: string) => void, { all, time }: Terminal
   const print = ({ function: functionId, key }: RunName, fact: Titled<Fact>): void => {
     const line = formatFact(fact, !all && fact.rawResult);
     const start = time ? `${paint("dim", time())}  ` : "";
-    if (line !== undefined) out(shortened(`${start}${paint("bold", key)} ${functionId}: ${line}`, most));
+    const subject = key === functionId ? paint("bold", key) : `${paint("bold", key)} ${functionId}`;
+    if (line !== undefined) out(shortened(`${start}${subject}: ${line}`, most));
   };
   return {
     fact(name: RunName, fact: Fact) {

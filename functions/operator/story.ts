@@ -4,6 +4,7 @@ import {
   type CloudEvent,
   type Entry,
   endingText,
+  guardText,
   isObject,
   isRecovery,
   nodeLost,
@@ -14,6 +15,7 @@ import {
   type Runs,
   type RuntimeContext,
   runOfSource,
+  runText,
 } from "#events";
 import { type TraitsById, traitsById } from "../rules/traits.ts";
 import { subjects } from "../upgrade/rules/rollout-plan.ts";
@@ -41,8 +43,7 @@ function subjectOf(name: string, key: string): string | undefined {
 export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { function: name, guard, key, status } = summary;
   const { phrases, subject = subjectOf(name, key) } = traitsOf(name);
-  // An event without a key of its own has its type as the key, which is often the function's name too.
-  const run = key === name ? name : `${name} for ${key}`;
+  const run = runText(summary);
   const say = (index: 0 | 1 | 2, otherwise: string) => (phrases ? `${subject} ${phrases[index]}` : `${run} ${otherwise}`);
   const outcome = outcomeOfRun(summary);
   if (status === "asking" || status === "parked")
@@ -63,6 +64,7 @@ export function sentenceOf(summary: RunSummary, traitsOf: TraitsById): string {
   // The result of a scale-up already names its machines, and the run's key adds nothing, so the headline is left out.
   if (detail && summary.function === "scale-up" && outcomeOfRun(summary)?.status === "ok") return detail;
   const headline = headlineOf(summary, traitsOf);
+  if (status === "waiting" && guard !== undefined) return `${headline} for ${guardText(guard, reason)}`;
   return detail ? `${headline}: ${detail}` : headline;
 }
 

@@ -14,6 +14,7 @@ import {
   builtinTypeOf,
   type Claim,
   commandText,
+  guardText,
   humanDuration,
   lightsout,
   nodeReturnedLate,
@@ -252,9 +253,10 @@ function lastNews({ incident, left, machine, now, runs, trust }: WhyFacts, recov
 }
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */
-function workOf({ function: name, reason, run, status, step, title = step }: RunSummary): string {
+function workOf({ function: name, guard, reason, run, status, step, title = step }: RunSummary): string {
   if (status === "asking") return `${name} needs approval: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: lightsout approve ${run}`;
   if (status === "parked") return `${name} is paused until you check the machine: ${reason}. Next: lightsout show ${run}`;
+  if (guard !== undefined) return `${name} is waiting for ${guardText(guard, reason)}`;
   return `${name} is running${reason === title ? `, at the step "${title}"` : `: ${reason}`}`;
 }
 

@@ -345,7 +345,7 @@ export function recoveryController(options: {
       const gap = gaps.find();
       if (gap && timers.seeingSince !== undefined) {
         beginGrace();
-        log.note("warn", `${gap === "stopped" ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
+        log.note("warn", `${gap === "stopped" ? "this process was stopped" : "the clock was changed"}: the startup delay restarts`);
       }
       gaps.reset();
       timers.lookedAt = clock.mono();

@@ -48,7 +48,7 @@ export function whyApiIsUnstable(runtime: Instance): string | undefined {
   const { graceMs, latest, since } = series;
   const recent = latest.filter((at) => now - at < Math.max(recentMs, tooMany * 2 * graceMs));
   if (recent.length < tooMany || now - since < graceMs) return undefined;
-  return `the Kubernetes API keeps failing before the grace period of ${humanDuration(graceMs)} has ended`;
+  return `the Kubernetes API keeps failing before the startup delay of ${humanDuration(graceMs)} has ended`;
 }
 
 /** The problem of an API that is never down for long enough to be reported as down. */
@@ -61,7 +61,7 @@ export function findUnstableApi(runtime: Instance): Problem[] {
       severity: "urgent",
       machines: [],
       what: `Lightsout cannot detect failed machines: ${why}`,
-      why: "Each outage of the API restarts the grace period, during which no machine counts as unresponsive",
+      why: "Each outage of the API restarts the startup delay (grace), during which no machine counts as unresponsive",
       hands: "Check the API servers and etcd for restarts, and the load balancer and network between them and Lightsout",
       commands: [lightsout("doctor")],
       afterMs: patienceMs,

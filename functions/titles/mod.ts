@@ -41,7 +41,7 @@ function drillPosition(step: string, journal: readonly Entry[]): string | undefi
 
 /** The titles of the built-in functions' steps. No runbook imports them, so changing a title needs no new revision. */
 export const builtinTitles: StepTitles = (step, journal = []) => {
-  const found = lookUp(step);
+  const found = lookUp(step, journal);
   const position = found && drillPosition(step, journal);
   return found && position ? { ...found, title: `${found.title} (${position})` } : found;
 };

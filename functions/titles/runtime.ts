@@ -46,9 +46,9 @@ export const runtimeTitles: TitleTable = {
     "{step}: order it": "$1 (first approver)",
     "{step}: confirm it": "$1 (next approver)",
     "make safe: {step}": "$1 (after an interruption)",
-    "again: {step}": "$1 (again)",
-    "once more: {step}": "$1 (again)",
+    "again: {step}": "$1",
+    "once more: {step}": "$1",
     "{step}, without a reading": "$1, although it cannot be read",
-    "{step}, once more": "$1 (again)",
+    "{step}, once more": "$1",
   },
 };

@@ -1,4 +1,5 @@
-import type { StepTitle } from "#events";
+import type { Entry, StepTitle, StepTitles } from "#events";
+import { outletLabel } from "./outlets.ts";
 
 /** Titles by stored step name. A name may contain the placeholders below, which its title quotes as `$1`, `$2` and so on. */
 type Titles = Readonly<Record<string, string>>;
@@ -21,6 +22,7 @@ const placeholders: Readonly<Record<string, string>> = {
   "{number}": "(\\d+)",
   "{label}": "([^:]+)",
   "{text}": "(.+?)",
+  "{outlet}": "(.+?)",
   "{step}": "(.+)",
 };
 const placeholder = /\{\w+\}/g;
@@ -38,17 +40,20 @@ interface Pattern {
   readonly expression: RegExp;
   /** The index of `{step}` among the placeholders, or -1. */
   readonly inner: number;
+  /** The index of `{outlet}` among the placeholders, or -1. */
+  readonly outlet: number;
   readonly title: string;
   readonly flags: Flags | undefined;
 }
 
 function patternOf(name: string, title: string, flags: Flags | undefined): Pattern {
   const source = name.replace(/[.*+?^$()|[\]\\]/g, "\\$&").replace(placeholder, (found) => placeholders[found] ?? found);
-  return { expression: new RegExp(`^${source}$`), inner: name.match(placeholder)?.indexOf("{step}") ?? -1, title, flags };
+  const indexOf = (wanted: string): number => name.match(placeholder)?.indexOf(wanted) ?? -1;
+  return { expression: new RegExp(`^${source}$`), inner: indexOf("{step}"), outlet: indexOf("{outlet}"), title, flags };
 }
 
 /** Returns a lookup in these tables. Exact names have priority; patterns are tried in order, variants first. */
-export function createTitleLookup(tables: readonly TitleTable[]): (step: string) => StepTitle | undefined {
+export function createTitleLookup(tables: readonly TitleTable[]): StepTitles {
   const exact = new Map<string, StepTitle>();
   const patterns: Pattern[] = [];
   for (const kind of Object.keys(flagsOf) as (keyof TitleTable)[]) {
@@ -58,18 +63,19 @@ export function createTitleLookup(tables: readonly TitleTable[]): (step: string)
     }
   }
 
-  function byPattern(step: string): StepTitle | undefined {
-    for (const { expression, flags, inner, title } of patterns) {
+  function byPattern(step: string, journal: readonly Entry[]): StepTitle | undefined {
+    for (const { expression, flags, inner, outlet, title } of patterns) {
       const parts = expression.exec(step)?.slice(1);
       if (!parts) continue;
-      const wrapped = inner < 0 ? undefined : lookUp(parts[inner] ?? "");
+      const wrapped = inner < 0 ? undefined : lookUp(parts[inner] ?? "", journal);
       if (wrapped) parts[inner] = wrapped.title;
       else if (inner >= 0) continue;
+      if (outlet >= 0) parts[outlet] = outletLabel(parts[outlet] ?? "", journal);
       return { ...(flags ?? wrapped), title: title.replace(/\$(\d)/g, (_, number: string) => parts[Number(number) - 1] ?? "") };
     }
     return undefined;
   }
 
-  const lookUp = (step: string): StepTitle | undefined => exact.get(step) ?? byPattern(step);
+  const lookUp: StepTitles = (step, journal = []) => exact.get(step) ?? byPattern(step, journal);
   return lookUp;
 }

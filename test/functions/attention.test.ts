@@ -153,7 +153,7 @@ test("promise 20: runs that a guard holds back are one entry, unless the cause i
   const { machines, what } = await rig.entry("held/freeze");
   expect([machines, what]).toEqual([
     ["gpu-01", "gpu-02"],
-    "power-cycle of gpu-01, power-cycle of gpu-02 are blocked by freeze: the STOP file ./STOP exists",
+    'power-cycle of gpu-01, power-cycle of gpu-02 are blocked by the guard "freeze": the STOP file ./STOP exists',
   ]);
   const own = { severity: "urgent", what: "the file STOP stops everything", machines: [], commands: ["rm ./STOP"] } as const;
   await rig.runtime.attention.raise({ id: "freeze/stop", ...own });

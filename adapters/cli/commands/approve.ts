@@ -32,7 +32,7 @@ export function approveCommand(program: Command, shell: Shell): void {
         const question = await findQuestion(shell, given);
         const rollout = (await findRollout(shell, question))?.rollout;
         const steps = refuse || shell.json ? [] : await stepLines(shell, question.run);
-        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(planDetails(question, steps.length > 0), 4);
+        const plan = planLines(question, steps.length > 0, rollout && ["", ...rolloutLines(rollout)]);
         shell.say(...questionLines(question), ...plan, ...steps);
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("No decision was made. The request is still pending.");
@@ -58,18 +58,25 @@ export function approveCommand(program: Command, shell: Shell): void {
     );
 }
 
-const questionLines = ({ ask, digest, from, function: name, machine, run, step, title = step, until }: Question): Line[] => [
+const questionLines = ({ ask, from, function: name, machine, run, step, title = step, until }: Question): Line[] => [
   paint("bold", ask),
   `  run      ${run} (${name}${machine === undefined ? "" : ` for ${machine}`})`,
   `  step     ${title}`,
   `  asked    ${from}, until ${until}`,
-  `  plan     ${digest}`,
 ];
 
-/** A guard's plan without the fields that the request and the list of steps already state. Other plans are shown whole. */
+/** The plan, or the table of a rollout instead. Its digest is shown only if no list of steps follows. */
+export function planLines(question: Question, hasSteps: boolean, rollout?: readonly Line[]): Line[] {
+  return [...(hasSteps ? [] : [`  plan     ${question.digest}`]), ...(rollout ?? valueLines(planDetails(question, hasSteps), 4))];
+}
+
+/** Fields of a plan that are meant for the runtime. The list of steps says in words what they mean. */
+const internalFields = ["acts", "forceOff", "settles"];
+
+/** A plan without the fields that the request and the list of steps already state. */
 function planDetails({ plan, step }: Question, hasSteps: boolean): Question["plan"] {
-  if (!step.startsWith("ask: ") || !isObject(plan)) return plan;
-  const stated = ["function", "machine", "because", ...(hasSteps ? ["acts"] : [])];
+  if (!isObject(plan) || Array.isArray(plan)) return plan;
+  const stated = [...(step.startsWith("ask: ") ? ["function", "machine", "because"] : []), ...(hasSteps ? internalFields : [])];
   return Object.fromEntries(Object.entries(plan).filter(([field]) => !stated.includes(field)));
 }
 

@@ -167,6 +167,7 @@ function clusterLines(made: InitResult, { checks, next, pools, unswitched }: Ini
     ...groups(checks.filter(({ result }) => result === "failure").slice(0, mostFailures)),
     `doctor: ${summary(checks)}`,
     `Next: ${next}`,
+    ...firstRecoveryLines(made),
   ];
 }
 
@@ -196,7 +197,22 @@ const trustLines = ({ file }: InitResult, machine: string): string[] => [
 function lastLines(made: InitResult): string[] {
   if (isUnchanged(made)) return ["Nothing was written"];
   if (made.planned) return writtenLines(made);
-  return [...writtenLines(made), `  Next: lightsout doctor${made.file === "lightsout.yaml" ? "" : ` --config ${shellWord(made.file)}`}`];
+  const config = made.file === "lightsout.yaml" ? "" : ` --config ${shellWord(made.file)}`;
+  // With an existing file, Lightsout is probably running already, and only the addition needs a check.
+  if (made.existed) return [...writtenLines(made), `  Next: lightsout doctor${config}`];
+  return [...writtenLines(made), `  Next: lightsout serve${config}`, ...firstRecoveryLines(made)];
+}
+
+/** The commands that lead from a site that only observes to its first automatic recovery. */
+function firstRecoveryLines({ observes }: InitResult): string[] {
+  if (!observes) return [];
+  return [
+    "Once Lightsout is running, turn on automatic recovery for one machine:",
+    "  lightsout trust <machine> ask",
+    "  lightsout drill <machine>",
+    "  lightsout approve <machine>",
+    "  lightsout trust <machine> auto",
+  ];
 }
 
 function writtenLines({ csv, existed, file, observes, planned, secretFiles = [], variables }: InitResult): string[] {

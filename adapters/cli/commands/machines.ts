@@ -23,7 +23,7 @@ interface Options {
 
 const columnsHelp = `
 Columns:
-  NODE      the Node's Ready condition, and whether it was left cordoned; for asleep, see lightsout capacity
+  READY     the Node's Ready condition, and whether it was left cordoned; for asleep, see lightsout capacity
   POWER     the power state that the BMC last reported; polled once a minute, or every four if the Node is Ready
   IDENTITY  how many of BMC, Node and inventory agree on the machine's identity: ✔ no mismatch, ✘ mismatch, ? unknown
   OFF?      whether the BMC, or outlets tested by a drill, can confirm a power-off; fencing requires this

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { SiteStatus } from "#adapters/operator/port.ts";
-import { listed } from "#plain";
+import { listed, runText } from "#plain";
 import type { Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -90,11 +90,6 @@ function statusLines({
       "lightsout machines",
       (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${unlessShown(group.reason)}`,
     ),
-    ...section(
-      "Runs",
-      runs ?? [],
-      "lightsout runs",
-      (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}${unlessShown(run.reason)}`,
-    ),
+    ...section("Runs", runs ?? [], "lightsout runs", (run) => `${run.status.padEnd(7)} ${runText(run)}${unlessShown(run.reason)}`),
   ];
 }

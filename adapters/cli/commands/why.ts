@@ -5,7 +5,7 @@ import type { DrillRow, Readiness, Why, WhyPod, WhyRun } from "#adapters/operato
 import { humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { blocking, guardLines, saysOf, trustLine, verdictText } from "../journal.ts";
+import { blocking, guardLines, saysOf, trustLine, verdictVerbs } from "../journal.ts";
 import { firstOf, type Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -114,7 +114,9 @@ function runLines(run: WhyRun, { all, headline }: { readonly all: boolean; reado
   const says = saysOf(run);
   const isNew = (text: string): boolean => all || !headline.includes(text);
   const others = blocking(verdicts).filter(({ reason }) => isNew(reason) && !says.includes(reason));
-  const guards = all ? guardLines(verdicts, true) : others.map(verdictText);
+  const guards = all
+    ? guardLines(verdicts, true)
+    : others.map(({ guard, reason, says }) => `the guard "${guard}" ${verdictVerbs[says]}: ${reason}`);
   const before = all && act && guards.length > 0 ? [`guards before "${act.title ?? act.verb ?? act.step}" at ${act.at}:`] : [];
   const detail = summary.outcome?.detail ?? summary.reason;
   const result = isNew(detail) || !says.endsWith(`: ${detail}`) ? says : says.slice(0, -detail.length - 2);

@@ -6,6 +6,7 @@ import {
   isFinished,
   LightsoutError,
   type RunSummary,
+  runText,
   type StoreReader,
 } from "#events";
 import { type Outlook, outlookOf } from "#functions/fragments/make-safe.ts";
@@ -53,7 +54,11 @@ function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpe
   });
   const disturbed = Object.entries(outlooks).flatMap(([outlook, text]) =>
     (groups.get(outlook as keyof typeof outlooks) ?? []).map(({ function: id, key, run }) =>
-      warning(name, `${id} of ${key} (run ${run}) ${text}`, `If possible, let the run finish before you upgrade: lightsout show ${run}`),
+      warning(
+        name,
+        `${runText({ function: id, key }, "of")} (run ${run}) ${text}`,
+        `If possible, let the run finish before you upgrade: lightsout show ${run}`,
+      ),
     ),
   );
   const [more, calm] = [disturbed.length - maxNamed, groups.get("goes-on")?.length ?? 0];

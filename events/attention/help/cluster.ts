@@ -19,10 +19,11 @@ export const clusterHelp = {
     ],
   },
   "cluster-unstable": {
-    meaning: "The Kubernetes API fails so often that the grace period after an outage never ends, so Lightsout detects no failed workers.",
+    meaning:
+      "The Kubernetes API fails so often that the startup delay (grace) after an outage never ends, so Lightsout detects no failed workers.",
     causes: "An API server or etcd keeps restarting, or a load balancer or the network drops connections.",
     steps: [step("Test the API", "lightsout doctor"), step("Look for control plane pods that restart", "kubectl -n kube-system get pods")],
-    notes: ["The problem clears when the API has responded for a whole grace period."],
+    notes: ["The problem clears when the API has responded for a whole startup delay."],
   },
   "no-cluster": {
     meaning:

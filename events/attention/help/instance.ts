@@ -81,7 +81,7 @@ export const instanceHelp = {
   },
   "crash-loop": {
     meaning:
-      "Lightsout crashed or was killed three times in a row. After each start, it detects no failure until the grace period is over.",
+      "Lightsout crashed or was killed three times in a row. After each start, it detects no failure until the startup delay (grace) is over.",
     causes: "Too little memory, a failing liveness probe, or a bug.",
     steps: [
       step("Read why the process ended", "journalctl --unit lightsout"),

@@ -5,6 +5,7 @@ import { approvals, countRestarts, hasCut, isAttempt } from "../../journal-queri
 import { standingOrderCode } from "../../ledger.ts";
 import { needlessCode } from "../../outcome.ts";
 import { ifAnswered } from "../../readings.ts";
+import { actText } from "../../run-words.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -124,11 +125,11 @@ export async function judge(
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
   if (held.code === standingOrderCode) throw new GuardRefusal(held.reason, false);
   if (held.code === needlessCode) throw new RefusedError(held.reason, { code: needlessCode });
-  if (held.says === "refuse") throw new GuardRefusal(`${act.verb} on ${act.machine} refused by ${reason}`, held.quarantine ?? false);
+  if (held.says === "refuse") throw new GuardRefusal(`the request to ${actText(act)} was refused by ${reason}`, held.quarantine ?? false);
   if (held.says === "observe") {
     const planned = await runtime.planActs?.(spec.id, act.machine, journal.entries);
     const would = `would ${planned ?? `run ${spec.acts.join(", ")} on ${act.machine}`}`;
-    const what = intent.first ? would : `stopped before ${act.verb} on ${act.machine}`;
+    const what = intent.first ? would : `stopped before it would ${actText(act)}`;
     throw new RunEnd({ kind: "finish", status: "observed", reason: `${what}; ${held.reason}` });
   }
   if (held.says === "ask") {
@@ -142,11 +143,11 @@ export async function judge(
     // An approval of the cordon covers the actions after it, so the approval request says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
-    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
+    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || questionAbout(act, spec.id)} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const withdrawal = withdrawalOf(runtime.guards, held.guard, intent);
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
-    if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: ${denialText(answer)}`);
+    if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`the request to ${actText(act)}: ${denialText(answer)}`);
     return undefined;
   }
   const { behind, guard } = held;
@@ -158,6 +159,11 @@ export async function judge(
   context.show({ status: "waiting", reason, guard, behind, step, nextWake: runtime.clock.now() + pause });
   await control.wait(pause);
   return undefined;
+}
+
+/** The approval request for one action. It names the function only if that says more than the action. */
+function questionAbout(act: Pick<Act, "machine" | "verb">, functionId: string): string {
+  return `May Lightsout ${actText(act)}${functionId === act.verb ? "" : ` as part of ${functionId}`}?`;
 }
 
 /** Returns the test that withdraws a guard's open approval request, or `undefined` if only an answer or a timeout ends the request. */

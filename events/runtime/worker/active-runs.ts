@@ -190,7 +190,9 @@ function activeRunOf(
     async append(given) {
       const fact = maskFact(secrets, given);
       const stored = await journal.append(fact);
-      runtime.log.fact(name, withTitle(spec, fact, entries));
+      // The log has no journal, but must tell an orderly handover from a takeover after a crash.
+      const handover = fact.is === "fenced" && { wasReleased: entries.at(-2)?.is === "released" };
+      runtime.log.fact(name, { ...withTitle(spec, fact, entries), ...handover });
       return stored;
     },
   };

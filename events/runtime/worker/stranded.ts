@@ -5,6 +5,7 @@ import { runCancelRequested, runResumeRequested } from "../../catalogue/operator
 import { runSuperseded } from "../../catalogue/run.ts";
 import { createJournal, type Fact, isFinished } from "../../journal.ts";
 import { ownerOf } from "../../journal-queries.ts";
+import { runText } from "../../run-words.ts";
 import type { Runs } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import { endOf } from "../run/endings.ts";
@@ -48,7 +49,7 @@ export async function handleStranded(
         kind: "stranded",
         subject: run,
         severity: "normal",
-        what: `${id} of ${key} cannot continue: ${why}`,
+        what: `${runText({ function: id, key }, "of")} cannot continue: ${why}`,
         machines: [key],
         run,
         commands: [command],

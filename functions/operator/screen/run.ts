@@ -20,11 +20,11 @@ import type { TraitsById } from "../../rules/traits.ts";
 import { headlineOf } from "../story.ts";
 import { fieldsOf, findingsOf, probeIn } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
-import { timeOf } from "./tiles.ts";
+import { guardWait, timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */
 function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
-  const { function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
+  const { function: name, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
   const about = {
     id: run,
     function: name,
@@ -33,9 +33,7 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
     startedAt: Date.parse(startedAt),
     updatedAt: Date.parse(updatedAt),
   };
-  // Every dashboard page already shows who set the freeze and why, so the reason is not repeated here.
-  if (status !== "finished")
-    return { ...about, open: true, status, reason: guard === "freeze" ? "for the end of the freeze" : reason, nextWake: timeOf(nextWake) };
+  if (status !== "finished") return { ...about, open: true, status, reason: guardWait(summary) ?? reason, nextWake: timeOf(nextWake) };
   const outcome = outcomeOfRun(summary) ?? { status: "failed" };
   const detail = endingText(outcome);
   const ended = outcome.status;

@@ -1,6 +1,6 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
-import { personText, powerFailureText } from "#events";
+import { guardText, personText, powerFailureText, type RunSummary } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../gpus/rules/gpu-verdict.ts";
@@ -55,8 +55,14 @@ const stateIn = (wording: Wording, facts: MachineFacts, status: MachineStatus, l
   wordFor(status, wording)?.(facts, status, label) ?? { state: "unknown", says: "Unknown" };
 
 const isLost = ({ states }: MachineStatus): boolean => states.includes("lost");
-const heldBack = ({ run }: MachineFacts): string | undefined =>
-  run?.guard === undefined ? undefined : run.guard === "freeze" ? "for the end of the freeze" : run.reason;
+
+/** What a run waits for if a guard holds it back. Every dashboard page already shows who set the freeze and why. */
+export function guardWait({ guard, reason }: Pick<RunSummary, "guard" | "reason">): string | undefined {
+  if (guard === undefined) return undefined;
+  return guard === "freeze" ? "for the end of the freeze" : `for ${guardText(guard, reason)}`;
+}
+
+const heldBack = ({ run }: MachineFacts): string | undefined => run && guardWait(run);
 
 function atWork(facts: MachineFacts, _: MachineStatus, label: string): State {
   const why = heldBack(facts);

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nkeys } from "@nats-io/transport-node";
 import { describe, expect, it } from "vitest";
+import { planLines } from "#adapters/cli/commands/approve.ts";
 import { tokenDigest } from "#adapters/http/token.ts";
 import type { AttentionEntry } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
@@ -264,7 +265,7 @@ describe("what is shown", () => {
     operator.ask({ run: "0123456789abcdef01234567" });
     const shown = async (command: string) => (await run(command, ...(command === "why" ? ["r740-01"] : []))).out;
     expect(await shown("machines")).toMatchInlineSnapshot(`
-      "MACHINE  NODE   BMC      POWER  IDENTITY  OFF?  DRILL  TRUST
+      "MACHINE  READY  BMC      POWER  IDENTITY  OFF?  DRILL  TRUST
       r740-01  Ready  redfish  on     ✔ 3/3     ✔     never  ask
       (OFF? is ✔ if a power-off can be confirmed, which fencing requires)"
     `);
@@ -549,6 +550,12 @@ describe("approve", () => {
     expect(operator.accepted).toEqual([]);
     expect((await run("approve", "run-1", "--yes")).exit).toBe(0);
     expect(operator.accepted).toMatchObject([{ data: { approve: true } }]);
+  });
+
+  it("omits the digest and the internal fields of a plan if the list of steps follows", () => {
+    const question = { step: "agree", digest: "digest-1", plan: { machine: "a", forceOff: "if-safe", settles: { mains: ["unproven"] } } };
+    expect(planLines(question, true)).toEqual(["    machine  a"]);
+    expect(planLines(question, false).join()).toMatch(/digest-1.*if-safe.*unproven/);
   });
 
   it("refuses without asking", async () => {

@@ -93,7 +93,12 @@ test("init passes on its options, and says what to do next", async () => {
     "  ! its uuid is a placeholder",
     "✔ rack.yaml was written, with trust observe: Lightsout only reports what it would do",
     "  Set this where you start Lightsout: export BMC_PASSWORD=…",
-    "  Next: lightsout doctor --config rack.yaml",
+    "  Next: lightsout serve --config rack.yaml",
+    "Once Lightsout is running, turn on automatic recovery for one machine:",
+    "  lightsout trust <machine> ask",
+    "  lightsout drill <machine>",
+    "  lightsout approve <machine>",
+    "  lightsout trust <machine> auto",
   ]);
   expect(exit).toBe(0);
 });

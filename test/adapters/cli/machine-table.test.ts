@@ -52,7 +52,7 @@ const rack: readonly MachineRow[] = [
 
 test("shows a line for each machine, then each reason not to act on them once", () => {
   expect(machineTable(rack).join("\n")).toMatchInlineSnapshot(`
-    "MACHINE  NODE   BMC      POWER   IDENTITY  OFF?  DRILL       TRUST
+    "MACHINE  READY  BMC      POWER   IDENTITY  OFF?  DRILL       TRUST
     gpu-01   Ready  redfish  on      ✔ 3/3     ✔     2026-01-31  auto
     gpu-02   Ready  redfish  on      ✔ 3/3     ✔     lapsed      ask (set: auto)
     gpu-03   Ready  redfish  on      ✘ 2/3     ✔     never       auto

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { journalLines } from "#adapters/cli/journal.ts";
 import { createProgress } from "#adapters/cli/progress.ts";
 import type { Fact, Titled } from "#events";
 
@@ -50,4 +51,16 @@ test("a live run shows a step while it is in progress only if it is slow", () =>
   vi.advanceTimersByTime(1);
   progress.add(done);
   expect(shown).toEqual(["waiting", "done"]);
+});
+
+test("a run continues after a reload, and is taken over after a crash", () => {
+  const started = { is: "started", function: "night-off", key: "night-off", event: { type: "night-off" } };
+  const fenced = { is: "fenced", victim: "983e3c9f" };
+  const journal = [started, { is: "released" }, fenced, fenced].map((fact) => ({ ...fact, at: 0 }));
+  expect(journalLines(journal, 0, {}).map((line) => line.split("  ")[1])).toEqual([
+    "started: night-off, triggered by the event night-off",
+    "paused for a reload or restart",
+    "continued after a reload or restart",
+    "taken over from a Lightsout instance that stopped",
+  ]);
 });

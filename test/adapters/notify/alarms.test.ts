@@ -204,6 +204,7 @@ describe("nobody is woken", () => {
     if (did === "approved") await phones.press("sam", phones.of("sam").at(-1), "Approve");
     else await process.submit("run-cancel-requested", { run: (await attention.all())[0]?.run }, "1");
     await pass(20);
+    if (did === "cancelled") expect(phones.of("sam").map(textOf).join()).toMatch(/\b(?!Somebody)\w+ cancelled node-lost for cp-1/);
     // A cancelled recovery leaves its cordon, which can wait for the morning.
     expect(phones.all.slice(length).map(({ message }) => message.severity)).toEqual(did === "approved" ? [] : ["normal"]);
   });

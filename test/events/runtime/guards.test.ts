@@ -94,12 +94,12 @@ test("promise 14: a refusal ends the run before anything is sent, and quarantine
       guards: [says("budget", async () => ({ says: "refuse", reason: "used up", quarantine }))],
     });
     const id = await rig.send(pressed, { machine: "box" });
-    await rig.untilLine(off, id, "finished refused: force-off on box refused by budget: used up");
+    await rig.untilLine(off, id, "finished refused: the request to force off box was refused by budget: used up");
     await worker.idle();
     expect(rig.box.writes).toEqual([]);
     const ledger = await worker.runtime.ledger.of("box");
     expect(ledger.quarantine?.reason).toBe(
-      quarantine ? "toy ended with status refused: force-off on box refused by budget: used up" : undefined,
+      quarantine ? "toy ended with status refused: the request to force off box was refused by budget: used up" : undefined,
     );
     expect(await rig.store.log.subjects("events", "*.machine-quarantined.>")).toHaveLength(quarantine ? 1 : 0);
   }
@@ -126,7 +126,7 @@ test("promise 14: a person is asked only once per run by a guard that asks the s
   const rig = createRig();
   await rig.spawn({ functions: [cycle], guards: [says("trust", async () => ({ says: "ask", reason: "trust is ask" }))] });
   const id = await rig.send(pressed, { machine: "box" });
-  expect(await answer(rig, true)).toBe("toy needs approval for force-off on box. trust is ask");
+  expect(await answer(rig, true)).toBe("May Lightsout force off box as part of toy? trust is ask");
   await rig.untilLine(cycle, id, "finished ok");
   expect(await rig.store.log.read("events", "*.approval-requested.>")).toHaveLength(1);
   expect(await rig.lines(cycle, id)).toContain('decided "ask: trust" approved by ana');
@@ -137,7 +137,7 @@ test("promise 14: a person who refuses ends the run as denied", async () => {
   await rig.spawn({ functions: [off], guards: [says("trust", async () => ({ says: "ask", reason: "trust is ask" }))] });
   const id = await rig.send(pressed, { machine: "box" });
   await answer(rig, false);
-  await rig.untilLine(off, id, "finished denied: force-off on box: declined by ana");
+  await rig.untilLine(off, id, "finished denied: the request to force off box: declined by ana");
   expect(rig.box.writes).toEqual([]);
 });
 
@@ -149,7 +149,7 @@ test("an approval counts for what was asked: a question about less is not asked 
   await rig.spawn({ functions: [cycle], guards: [says("pet", async () => seen.shift() ?? pets("parrot"))] });
   const id = await rig.send(pressed, { machine: "box" });
   expect(await answer(rig, true)).toContain("pets run on it: cat, dog");
-  expect(await answer(rig, true, 1)).toContain("power-on on box. pets run on it: cat, parrot");
+  expect(await answer(rig, true, 1)).toContain("power on box as part of toy? pets run on it: cat, parrot");
   await rig.untilLine(cycle, id, "finished ok");
   expect(await rig.store.log.read("events", "*.approval-requested.>")).toHaveLength(2);
 });

@@ -8,7 +8,7 @@ import { alike, minutes, type Site, startSite } from "../scaling/site.ts";
 
 const machine = "gpu-1";
 
-/** What dashboard, CLI (NODE and POWER), chat, metrics and Home Assistant call the machine now. */
+/** What dashboard, CLI (READY and POWER), chat, metrics and Home Assistant call the machine now. */
 async function wordsOf(site: Site) {
   const operator = operatorOf(site);
   const [{ machines: rows }, { machines: tiles }, { fleet }] = await Promise.all([
@@ -56,7 +56,7 @@ async function bootsFast(site: Site) {
   await site.until("the BMCs have been read", async () => (await powerReadSince(site.runtime.store)) !== last);
 }
 
-// Dashboard | CLI (NODE / POWER) | chat | metrics | Home Assistant
+// Dashboard | CLI (READY / POWER) | chat | metrics | Home Assistant
 // biome-ignore format: a table
 const situations = [
   ["serves", [],

@@ -42,7 +42,7 @@ describe.each(["power-cycle", "reboot"])("step.restart by %s", (how) => {
     const second = await rig.say("stuck", { machine });
     expect(await rig.ended(second)).toBe("refused");
     const mentions = (await rig.lines(second)).filter((line) => line.includes("budget is used up"));
-    expect(mentions).toEqual([expect.stringMatching(/^finished refused: cordon on gpu-02 refused by budget/)]);
+    expect(mentions).toEqual([expect.stringMatching(/^finished refused: the request to cordon gpu-02 was refused by budget/)]);
     expect([boots(rig), await rig.worker.runs.open()]).toEqual([2, []]);
   });
 

@@ -211,7 +211,7 @@ test("a process that was suspended gives every Node a new grace period", async (
   clock.resume();
   await other.sleep(graceMs + 20_000);
   expect(await lost()).toEqual([]);
-  expect(notes.join()).toContain("this process was stopped: every Node gets a new grace period");
+  expect(notes.join()).toContain("this process was stopped: the startup delay restarts");
 });
 
 test("a process that was suspended still finds lost machines, one grace period later", async () => {
@@ -240,7 +240,7 @@ test.each([1, 1000, 2000, 5000])("a grace period of %i ms finds a lost machine, 
     await other.sleep(500);
   }
   expect(await lost()).toEqual(["gpu-02"]);
-  expect(notes.join()).not.toContain("a new grace period");
+  expect(notes.join()).not.toContain("the startup delay restarts");
 });
 
 test("a jump of the wall clock gives every Node a new grace period", async () => {

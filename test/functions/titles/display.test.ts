@@ -112,3 +112,11 @@ test("approve gives a guard's reason once, and lists the possible actions if the
   expect(shown.match(/trust\s+is\s+ask/g), shown).toHaveLength(1);
   expect(shown).toMatch(/acts +cordon, power-off/);
 });
+
+test("why says that a guard holds a run back, instead of printing its bare name", async () => {
+  const { cli, out, pass } = await start();
+  await cli("freeze --reason rewiring");
+  await cli("power cycle w-1");
+  await pass(1);
+  expect(await out("why w-1")).toMatch(/waiting\s+for\s+the\s+guard\s+"freeze":/);
+});

@@ -34,10 +34,19 @@ test.for([
   ["make safe: after the uncordon: it takes pods", "Wait until the Node can run pods (after the uncordon) (after an interruption)", true],
   ["BIOS update to 2.0.0, try 2: drain", "Drain (attempt 2)", undefined],
   ["check load first: remove its Job", "Run the check load before the change (delete the Job)", true],
-  ["switch pdu $1 outlet 1 off", "Turn off pdu $1 outlet 1", undefined],
+  ["switch pdu $1 outlet 1 off", "Turn off outlet 1 of $1", undefined],
   ["make safe: an unknown step", undefined, undefined],
   ["constructor", undefined, undefined],
 ] as const)("%s is shown as %s", ([name, title, bookkeeping]) => {
   const found = builtinTitles(name);
   expect([found?.title, found?.bookkeeping]).toEqual([title, bookkeeping]);
+});
+
+test.for([
+  [["command 127.0.0.1:9000 outlet 1"], "Turn outlet 1 back on"],
+  [["tasmota 10.0.0.5"], "Turn the outlet back on"],
+  [["apc 10.0.3.1 outlet 1", "apc 10.0.3.2 outlet 1"], "Turn outlet 1 of 10.0.3.1 back on"],
+] as const)("the first of the outlets %j is shown as %s", ([result, title]) => {
+  const journal = [{ is: "done", step: "which outlets to switch off", result }];
+  expect(builtinTitles(`switch ${result[0]} back on, once more`, journal)?.title).toBe(title);
 });

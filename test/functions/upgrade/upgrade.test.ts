@@ -162,7 +162,9 @@ test("a function that needs more than the machine has is refused before its firs
   const rig = await withoutBmc([emptying]);
   const run = await rig.say("power-cycle", { machine: "gpu-01" });
   expect(await rig.ended(run)).toBe("refused");
-  expect(await lastOf(rig, run)).toContain("cordon on gpu-01 refused by identity: gpu-01: power is not available: it has no BMC");
+  expect(await lastOf(rig, run)).toContain(
+    "the request to cordon gpu-01 was refused by identity: gpu-01: power is not available: it has no BMC",
+  );
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);
 });
 
