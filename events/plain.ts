@@ -12,7 +12,7 @@ export { isObject, present } from "./json.ts";
 export { forEachConcurrently } from "./loops.ts";
 export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
-export { runText } from "./run-words.ts";
+export { guardText, runText } from "./run-words.ts";
 export { shellWord } from "./shell-word.ts";
 export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./step-titles.ts";
 export { summaryWithJournal } from "./summary-with-journal.ts";

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Readiness, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
-import { humanDuration, listed, personText } from "#plain";
+import { guardText, humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { blocking, guardLines, saysOf, trustLine, verdictVerbs } from "../journal.ts";
@@ -118,8 +118,10 @@ function runLines(run: WhyRun, { all, headline }: { readonly all: boolean; reado
     ? guardLines(verdicts, true)
     : others.map(({ guard, reason, says }) => `the guard "${guard}" ${verdictVerbs[says]}: ${reason}`);
   const before = all && act && guards.length > 0 ? [`guards before "${act.title ?? act.verb ?? act.step}" at ${act.at}:`] : [];
-  const detail = summary.outcome?.detail ?? summary.reason;
-  const result = isNew(detail) || !says.endsWith(`: ${detail}`) ? says : says.slice(0, -detail.length - 2);
+  const heldBy = summary.guard === undefined ? undefined : guardText(summary.guard, summary.reason);
+  const detail = summary.outcome?.detail ?? heldBy ?? summary.reason;
+  const ending = heldBy === undefined ? `: ${detail}` : ` for ${detail}`;
+  const result = isNew(detail) || !says.endsWith(ending) ? says : says.slice(0, -ending.length);
   const isCauseNew = cause && isNew(cause.is === "lightsout" ? (cause.reason ?? cause.text) : cause.text);
   const [first = summary.function, ...rest] = [...(isCauseNew ? [cause.text] : []), ...(isNew(says) ? [result] : [])];
   const details = [...rest, ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];

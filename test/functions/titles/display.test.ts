@@ -118,5 +118,6 @@ test("why says that a guard holds a run back, instead of printing its bare name"
   await cli("freeze --reason rewiring");
   await cli("power cycle w-1");
   await pass(1);
-  expect(await out("why w-1")).toMatch(/waiting\s+for\s+the\s+guard\s+"freeze":/);
+  const shown = await out("why w-1");
+  expect(shown.match(/waiting\s+for\s+the\s+guard\s+"freeze":/g), shown).toHaveLength(1);
 });

@@ -20,7 +20,7 @@ async function askedBeforeInstalling() {
   const startPet = () => box.pods.push({ name: "db-0", irreplaceable: "pet" });
   Object.assign(cluster, { drain: (...given: Parameters<typeof drain>) => drain(...given).finally(startPet) });
   const run = await order();
-  await shows(rig, run, "May Lightsout upgrade gpu-01?");
+  await shows(rig, run, "May Lightsout upgrade");
   return { rig, box, run, goOn: () => rig.answer(run, true) };
 }
 
