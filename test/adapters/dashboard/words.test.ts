@@ -30,3 +30,14 @@ test.for([
 ] as const)("the audit entry %s %s %j reads: %s", ([kind, what, data, text]) => {
   expect(auditText({ kind, what, data, machine: "a" })).toBe(text);
 });
+
+test("the audit page's words for the built-in functions and events are as recorded", async () => {
+  const ids = (await loadFunctions(undefined)).map(({ id }) => id);
+  const names = [...new Set([...ids, ...builtinEvents.map(({ type }) => type)])].toSorted();
+  const lines = names.flatMap((what) => {
+    const texts = [auditText({ kind: "request", what, data: {} }), auditText({ kind: "run", what, data: { status: "ok" } })];
+    const worded = texts.filter((text) => !/^(sent the event|ran the function)/.test(text));
+    return worded.length > 0 ? `${what}: ${worded.join("; ")}\n` : [];
+  });
+  await expect(lines.join("")).toMatchFileSnapshot("audit-words.txt");
+});
