@@ -1,5 +1,6 @@
 import { earlyEviction } from "#adapters/cluster/port.ts";
 import { evictedNodeReturned } from "#events";
+import { previewEndEviction } from "./previews/nodes.ts";
 import { defineRunbook } from "./runbook.ts";
 
 /** Remove the cordon of an early eviction from a machine that has returned by itself. Any other cordon stays. */
@@ -8,7 +9,12 @@ export default defineRunbook(
     id: "end-eviction",
     on: evictedNodeReturned,
     timeout: "5m",
-    traits: { startsRuns: false, phrases: ["is being uncordoned", "is back, and was uncordoned", "was not uncordoned"] },
+    traits: {
+      operation: "an uncordon after an early eviction",
+      startsRuns: false,
+      phrases: ["is being uncordoned", "is back, and was uncordoned", "was not uncordoned"],
+      preview: previewEndEviction,
+    },
   },
   async ({ event, step, ports: { cluster, evictions } }) => {
     const { machine } = event.data;

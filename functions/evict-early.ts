@@ -12,7 +12,11 @@ export default defineRunbook(
     on: nodeSilent,
     timeout: "15m",
     // This runbook declares no actions, so it claims no machine: it never waits for a recovery, and no recovery waits for it.
-    traits: { startsRuns: false, phrases: ["is losing its stateless pods", "had its stateless pods evicted", "kept its pods"] },
+    traits: {
+      operation: "an early eviction",
+      startsRuns: false,
+      phrases: ["is losing its stateless pods", "had its stateless pods evicted", "kept its pods"],
+    },
   },
   async ({ event, step, ports }) => {
     const silence = event.data;

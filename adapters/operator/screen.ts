@@ -41,6 +41,8 @@ export interface Board {
   readonly capacity: Omit<CapacityView, "now">;
   readonly pending: readonly PendingWork[];
   readonly history: SiteHistory;
+  /** Phrases such as "a recovery", by the id of a built-in function or by the type of its request without `-requested`. */
+  readonly operations: Readonly<Record<string, string>>;
 }
 
 /** `off`: no, and that is fine. `bad`: no, and it should be. `work`: changing. */

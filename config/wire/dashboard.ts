@@ -7,7 +7,7 @@ import { historyController } from "#functions/operator/screen/history.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
-import { isBuiltin } from "./functions.ts";
+import { builtinOperations, isBuiltin } from "./functions.ts";
 import { schedulesOf } from "./schedules.ts";
 
 const descriptions: Readonly<Record<string, string>> = {
@@ -33,6 +33,13 @@ export function openDashboard(
     return [...due, { at: ports.policy.quietUntil(now), what: "Quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);
   const scheduled = (now: number) => after(Math.floor(now / 60_000));
-  const screen = createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled, isBuiltin });
+  const screen = createScreen({
+    ...parts,
+    runtime: worker.runtime,
+    runs: worker.runs,
+    scheduled,
+    isBuiltin,
+    operations: builtinOperations,
+  });
   return [...dashboardRoutes(screen), ...signOnRoutes(config.http, systemClock)];
 }

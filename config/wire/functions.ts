@@ -45,7 +45,7 @@ import repairNow from "#functions/repair-now.ts";
 import restartBmc from "#functions/restart-bmc.ts";
 import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
-import { type FunctionWithTraits, inheritedTraits } from "#functions/rules/traits.ts";
+import { type FunctionWithTraits, inheritedTraits, operationsOf } from "#functions/rules/traits.ts";
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
@@ -111,6 +111,9 @@ export const builtinFunctions: readonly FunctionSpec[] = [
 
 /** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */
 export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
+
+/** These include runbooks whose id a site's function has taken, because the audit log may still have their runs. */
+export const builtinOperations = operationsOf(builtinFunctions);
 
 /** The built-in functions and the site's. A site's function replaces the built-in function with the same id. */
 export const withOwnFunctions = (own: readonly FunctionSpec[]): readonly FunctionSpec[] => [

@@ -1,7 +1,8 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type Entry, encodeToken, type LedgerEntry, listed, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
-import { collected, fieldsOf } from "./screen/question.ts";
+import { fieldsOf } from "../rules/journals.ts";
+import { collected } from "./screen/question.ts";
 import { actsToCome, type PlanSources } from "./screen/steps-to-come.ts";
 
 type Sources = PlanSources & { readonly runtime: Pick<RuntimeContext, "picture">; readonly ports: Pick<Ports, "policy"> };

@@ -1,6 +1,7 @@
 // What guards, precedence and the interfaces need to know about a function. A built-in runbook declares it beside its handler.
 import type { CheckOccasion } from "#adapters/checks/port.ts";
 import type { FunctionSpec } from "#events";
+import type { Preview } from "./preview.ts";
 
 /** The ids of the built-in runbooks. */
 // biome-ignore format: one id to a line would fill a page
@@ -30,6 +31,14 @@ export interface DisplayTraits {
   readonly undo?: "wake" | "sleep" | "on" | "off";
   /** Which of the site's checks the approval preview lists. */
   readonly checks?: CheckOccasion;
+  /** The steps that an approval request lists. Default: `generalPreview`, which derives them from the runbook's `acts`. */
+  readonly preview?: Preview;
+}
+
+/** The traits of every runbook. */
+interface RunbookTraits extends DisplayTraits {
+  /** What the audit page calls a run, such as "a recovery". It follows "requested" or "ran". */
+  readonly operation: string;
 }
 
 /** How a request is treated. These traits also apply to a site's function that listens to the same event. */
@@ -47,7 +56,7 @@ interface RequestTraits {
 }
 
 /** The traits of a runbook that acts, and therefore claims its machine. */
-export interface ActingTraits extends RequestTraits, DisplayTraits {
+export interface ActingTraits extends RequestTraits, RunbookTraits {
   /** A run that works on the `machine` may at any time take the machine over from a run that only changes `cluster-records`. */
   readonly worksOn: "machine" | "cluster-records";
   /** The runbooks from which this runbook may take a machine over at any time. The conditional rules are in precedence.ts. */
@@ -55,13 +64,13 @@ export interface ActingTraits extends RequestTraits, DisplayTraits {
 }
 
 /** The traits of a runbook that does not act. */
-export interface NonActingTraits extends DisplayTraits {
+export interface NonActingTraits extends RunbookTraits {
   /** Whether the runbook starts child runs and waits for them. An interrupted run then waits for its children before it ends. */
   readonly startsRuns: boolean;
 }
 
 /** The traits of any function. */
-export interface Traits extends Omit<ActingTraits, "worksOn">, Partial<NonActingTraits> {
+export interface Traits extends Omit<ActingTraits, "operation" | "worksOn">, Partial<NonActingTraits> {
   /** The runbook that the function is, or replaces. */
   readonly runbook?: RunbookId;
   readonly worksOn?: ActingTraits["worksOn"];
@@ -88,6 +97,16 @@ export function traitsById(functions: readonly FunctionSpec[]): TraitsById {
   const withoutPhrases = ({ phrases: _, ...traits }: Traits): Traits => traits;
   const known = new Map(functions.map((spec) => [spec.id, spec.own ? withoutPhrases(traitsOf(spec)) : traitsOf(spec)]));
   return (id) => known.get(id) ?? defaultTraits;
+}
+
+/** The `operation` of each runbook, by its id, and by the type of the request that people send for it, without `-requested`. */
+export function operationsOf(runbooks: readonly FunctionSpec[]): Readonly<Record<string, string>> {
+  const entries = runbooks.flatMap((spec) => {
+    const { operation } = traitsOf(spec);
+    const request = spec.on.origin === "internal" ? undefined : /^(.+)-requested$/.exec(spec.on.type)?.[1];
+    return operation === undefined ? [] : [spec.id, request ?? spec.id].map((name) => [name, operation] as const);
+  });
+  return Object.fromEntries(entries);
 }
 
 /**

@@ -39,7 +39,7 @@ function drillPosition(step: string, journal: readonly Entry[]): string | undefi
   return position === undefined ? undefined : `${position} of ${order.length}`;
 }
 
-/** The titles of the built-in functions' steps. No runbook imports them, so changing a title needs no new revision. */
+/** The titles of the built-in functions' steps. No handler uses them, so changing a title needs no new revision. */
 export const builtinTitles: StepTitles = (step, journal = []) => {
   const found = lookUp(step, journal);
   const position = found && drillPosition(step, journal);

@@ -12,10 +12,7 @@ import {
   waitsFor,
 } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
-import { lastFinding } from "../../rules/journals.ts";
-
-/** The fields of a value from a journal; none if it is not an object. */
-export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});
+import { fieldsOf, lastFinding } from "../../rules/journals.ts";
 
 const resultOf = (journal: readonly Entry[], step: string) =>
   journal.filter((entry) => entry.is === "done").findLast((entry) => entry.step === step);

@@ -15,11 +15,11 @@ import {
   undoneIn,
   waitsFor,
 } from "#events";
-import { sawReady } from "../../rules/journals.ts";
+import { actWords } from "../../previews/words.ts";
+import { fieldsOf, sawReady } from "../../rules/journals.ts";
 import type { TraitsById } from "../../rules/traits.ts";
 import { headlineOf } from "../story.ts";
-import { fieldsOf, findingsOf, probeIn } from "./question.ts";
-import { actWords } from "./steps-to-come.ts";
+import { findingsOf, probeIn } from "./question.ts";
 import { guardWait, timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
-import { loadFunctions } from "#config/wire/functions.ts";
+import { builtinOperations, loadFunctions } from "#config/wire/functions.ts";
 import { auditNoted, builtinEvents, humanDuration } from "#events";
 
 // The page is checked with a browser's types, so the compiler must not follow these imports.
 const ofPage = (path: string) => import(new URL(`../../../adapters/dashboard/page/${path}`, import.meta.url).pathname);
-const [{ span }, { auditText }] = await Promise.all([ofPage("words.ts"), ofPage("parts/audit-words.ts")]);
+const [{ span }, auditWords] = await Promise.all([ofPage("words.ts"), ofPage("parts/audit-words.ts")]);
+const auditText = (entry) => auditWords.auditText(entry, builtinOperations);
 
 test.for([1, 59, 60, 185, 3605, 3660, 86_400, 90_061, 31 * 86_400 + 7])("the page writes %i seconds as the server does", (seconds) => {
   expect(span(seconds * 1000).replace("\u00a0", " ")).toBe(humanDuration(seconds * 1000));

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
-import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
+import { stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
+import { actWords } from "#functions/previews/words.ts";
 import { awaitsForceOff, hungPrefix, isOfWake, mayForceSteps, sawReady, snapshotStep } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";

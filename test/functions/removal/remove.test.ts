@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { planEvent } from "#events";
-import { stepsOfRemoval } from "#functions/operator/screen/steps-of-removal.ts";
-import { actWords } from "#functions/operator/screen/steps-to-come.ts";
 import powerOn from "#functions/power-on.ts";
+import { previewRemoval } from "#functions/previews/removal.ts";
 import remove from "#functions/remove.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { breakSystem, cluster, controlPlanes, wasUntouched } from "../clusters.ts";
@@ -44,7 +43,9 @@ test.each([
   const asked = await question(rig, run);
   expect(asked).toMatch(data.wipe ? /This wipes \/dev\/.*serial .*db-0/ : /not wiped.*db-0/);
   expect(asked.includes("Two voters tolerate no failure")).toBe(machine !== "gpu-02");
-  const shown = stepsOfRemoval(await rig.journal(run), box.facts, actWords).filter(({ is }) => is === "act");
+  const shown = previewRemoval({ journal: await rig.journal(run), member: { machine: box.facts }, request: data }).filter(
+    ({ is }) => is === "act",
+  );
   expect(shown).toHaveLength(acts.length + (kind === "dead" ? 0 : 1));
   wasUntouched(box);
 

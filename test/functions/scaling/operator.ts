@@ -21,7 +21,16 @@ export function operatorOf({ ports, worker }: Rig) {
 export function screenOf(rig: Rig) {
   const { ports, runtime, worker } = rig;
   const clusterHealth = () => ({ ok: true, detail: "" });
-  return createScreen({ runtime, ports, clusterHealth, isBuiltin, runs: worker.runs, operator: operatorOf(rig), scheduled: () => [] });
+  return createScreen({
+    runtime,
+    ports,
+    clusterHealth,
+    isBuiltin,
+    runs: worker.runs,
+    operator: operatorOf(rig),
+    scheduled: () => [],
+    operations: {},
+  });
 }
 
 /** Keeps the fake time from jumping while `work` waits for real sockets. */

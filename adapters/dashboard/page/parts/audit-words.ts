@@ -1,67 +1,10 @@
-import type { AuditEntry } from "../../../operator/port.ts";
+import type { AuditEntry, Board } from "../../../operator/port.ts";
 import { joined, statuses } from "../words.ts";
 
-/** Operations, by the id of a built-in function, or by the type of an event without its `-requested`. */
-const operations = new Map(
-  Object.entries({
-    "baseline-accept": "a baseline update",
-    "battery-back": "a start after a power failure",
-    "battery-off": "a shutdown to save battery",
-    "bmc-restart": "a BMC restart",
-    bootstrap: "a cluster bootstrap",
-    check: "a check",
-    "cold-start": "a cold start",
-    "component-upgrade": "a Kubernetes component upgrade",
-    "config-apply": "a configuration change",
-    "config-rollout": "a configuration rollout",
-    "control-plane-lost": "a control plane recovery",
-    "csr-approver": "a certificate approval",
-    "drift-check": "a drift check",
-    "drift-repair": "a drift correction",
-    drill: "a drill",
-    "drill-each": "a series of drills",
-    drills: "a series of drills",
-    "end-eviction": "an uncordon after an early eviction",
-    "evict-early": "an early eviction",
-    "etcd-bootstrap": "an etcd bootstrap",
-    "etcd-restore": "an etcd restore",
-    "etcd-snapshot": "an etcd snapshot",
-    "firmware-rollout": "a firmware rollout",
-    "firmware-update": "a firmware update",
-    "gpu-dismiss": "a dismissal of GPU faults",
-    "gpu-fault": "a GPU fault assessment",
-    "gpu-release": "a GPU release",
-    "gpu-repair": "a GPU repair",
-    "gpu-repair-now": "a GPU repair",
-    install: "an installation",
-    "kubernetes-upgrade": "a Kubernetes upgrade",
-    "late-return": "a return to service",
-    "machine-reboot": "a reboot",
-    "node-lost": "a recovery",
-    "power-cycle": "a power cycle",
-    "power-off": "a power-off",
-    "power-on": "a power-on",
-    "quorum-lost": "a quorum recovery",
-    "reboot-request": "an NVSentinel reboot",
-    rebuild: "a rebuild",
-    recover: "a recovery",
-    "recover-each": "a series of recoveries",
-    recoveries: "a series of recoveries",
-    recovery: "a recovery",
-    removal: "a removal",
-    remove: "a removal",
-    repair: "a repair",
-    "repair-now": "a repair",
-    "restart-bmc": "a BMC restart",
-    revive: "an outlet power cycle",
-    rollout: "a Talos rollout",
-    "scale-up": "a scale-up",
-    sleep: "a sleep",
-    untaint: "a taint removal",
-    upgrade: "a Talos upgrade",
-    wake: "a wake",
-  }),
-);
+type Operations = Board["operations"];
+
+const operationOf = (name: string, operations: Operations): string | undefined =>
+  Object.hasOwn(operations, name) ? operations[name] : undefined;
 
 /** What the sender did, for the events and notes that request no operation. */
 const actions = new Map(
@@ -103,17 +46,17 @@ const actions = new Map(
   }),
 );
 
-function requestText({ data, what }: AuditEntry): string {
+function requestText({ data, what }: AuditEntry, operations: Operations): string {
   if (what === "approval-decided") return `${data.approve ? "approved" : "declined"} a request`;
-  const operation = operations.get(what.replace(/-requested$/, ""));
+  const operation = operationOf(what.replace(/-requested$/, ""), operations);
   return actions.get(what) ?? (operation ? `requested ${operation}` : `sent the event ${what}`);
 }
 
 /** What an entry's sender did, to follow their name. A site's own events and functions keep their names. */
-export function auditText(entry: AuditEntry): string {
+export function auditText(entry: AuditEntry, operations: Operations): string {
   const { data, kind, machine, what } = entry;
   const subject = machine && `for ${machine}`;
-  if ((kind !== "run" && kind !== "automatic") || data.status === undefined) return joined([requestText(entry), subject], " ");
+  if ((kind !== "run" && kind !== "automatic") || data.status === undefined) return joined([requestText(entry, operations), subject], " ");
   const status = statuses[data.status as keyof typeof statuses] ?? String(data.status);
-  return joined([`ran ${operations.get(what) ?? `the function ${what}`}`, subject, `(${status.toLowerCase()})`], " ");
+  return joined([`ran ${operationOf(what, operations) ?? `the function ${what}`}`, subject, `(${status.toLowerCase()})`], " ");
 }

@@ -2,6 +2,7 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 import type { AuditEntry, AuditPage } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
+import { board } from "../live.ts";
 import { auditText } from "../parts/audit-words.ts";
 import { isEmpty, nameOf, tree } from "../parts/fields.ts";
 import { type Line, lineList } from "../parts/lines.ts";
@@ -58,7 +59,7 @@ function lineOf(entry: AuditEntry): Line {
     at: Date.parse(at),
     is: marks[kind],
     subject: who,
-    what: auditText(entry),
+    what: auditText(entry, board.peek()?.operations ?? {}),
     to: typeof run === "string" ? toRun(run) : undefined,
     below: [reason !== status && reason, detail, ...told].filter(Boolean).map((part, index) => html`${index > 0 && "; "}${part}`),
     more: door,

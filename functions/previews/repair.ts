@@ -1,0 +1,43 @@
+import { hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
+import { allowsRepair, decidedIn, meansOf } from "../repair/rules/repair.ts";
+import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
+import { titleOf } from "../titles/mod.ts";
+import { checksDue, checksToCome } from "./checks.ts";
+import { act, look } from "./words.ts";
+
+const step = (what: string, isSure: boolean): PreviewStep => act(isSure ? what : `${what}, if needed`);
+
+/** The remaining steps of a repair. A repair starts at the level that the diagnosis calls for, and escalates until a level helps. */
+export function previewRepair({ hasTalos, journal, member, request, spec }: PreviewRun): PreviewStep[] {
+  if (!member) return [];
+  const { machine } = member;
+  const { course, podsCanEnd = true } = decidedIn(journal);
+  const now = course?.is === "try" ? course : undefined;
+  const only = now?.doubt === "mends-nothing" ? now.level : request.level;
+  // If only a reboot is allowed, a power cycle can still follow in its place, because an operator is asked to approve it.
+  const mayFollow = (level: RepairLevel) =>
+    spec.on.type !== repairDue.type || allowsRepair(machine, level === "power-cycle" ? "reboot" : level);
+  const levels = meansOf({ machine, hasTalos })
+    .filter((level) => repairLevels.indexOf(level) >= repairLevels.indexOf(now?.level ?? "restart"))
+    .filter((level) => (only ? level === only : level === now?.level || mayFollow(level)));
+  const approval = only || now?.level === "power-cycle" || allowsRepair(machine, "power-cycle") ? "" : ", after approval";
+  const words: Readonly<Record<RepairLevel, string>> = {
+    restart: `Restart ${now?.service ?? "its failed service"}`,
+    reboot: titleOf("reboot through the firmware"),
+    "power-cycle": `${podsCanEnd ? "Power-cycle" : "Power off, release pods and volumes, and power on"}${approval}`,
+  };
+  const of = (level: RepairLevel) => step(words[level], level === now?.level);
+  const heavy = levels.filter((level) => level !== "restart");
+  const goesDown = now !== undefined && now.level !== "restart";
+  const [jobs, conditions] = checksToCome(checksDue(machine, "repair"));
+  return [
+    ...(levels.includes("restart") ? [of("restart")] : []),
+    ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [step(titleOf("cordon"), goesDown)] : []),
+    ...(heavy.length > 0 && podsCanEnd ? [step(titleOf("drain"), false)] : []),
+    ...heavy.map(of),
+    look(titleOf("it serves, and the cause is gone")),
+    ...(heavy.length > 0 ? jobs.map(({ what }) => step(what, goesDown)) : []),
+    step(titleOf("uncordon"), goesDown),
+    ...conditions,
+  ];
+}
