@@ -113,7 +113,10 @@ function shownBy(before: GpuFault, sign: Dated, driver: string | undefined): Gpu
   return { ...begun, bootId: sign.bootId, openedAt: sign.at, ...(driver && { driver }) };
 }
 
-/** Adds a line from the followed kernel log, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
+/**
+ * Adds a fault message from the streamed kernel log, unless the same message is already recorded for this boot. Repeated messages are
+ * counted when the whole log is read.
+ */
 export function addStreamed(record: MachineGpus, sign: Dated): MachineGpus {
   const signs = faultFor(openFaults(record), sign)?.signs ?? [];
   const isKnown = signs.some((one) => isSameSign(one, sign) && one.bootId === sign.bootId);

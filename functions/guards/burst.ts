@@ -93,7 +93,7 @@ export function burstGuard(options: {
     const uses = await reservations.uses(begun);
     const known = new Set(uses.map((use) => use.run));
     if (known.has(run)) return { answer: allow("this recovery has already started"), known };
-    // A preview judges a machine that fails now, so an incident that has ended does not date its failure.
+    // Without an open incident, this is a prediction for a machine that would fail now, so the time of an old incident must not be used.
     const own = await incident(machine);
     const lostAt = own?.state === "open" ? own.openedAt : clock.now();
     // A recovery that began long before this loss belongs to another burst. A later one counts, however long ago it failed.

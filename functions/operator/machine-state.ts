@@ -27,7 +27,7 @@ export function waysWith(machine: Machine, can: WayFacts["can"], drill: Drill | 
   });
 }
 
-/** Calls `waysWith` with the last known capabilities and drill of the machine. */
+/** The machine's power methods, judged by its BMC's last known capabilities and by its drill. */
 export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
   const read = async () => ports.power.of(machine.name).capabilities();
   return waysWith(machine, machine.bmc && (await read().catch(ignoreDeviceFailure)), await runtime.settings.drill(machine.name));

@@ -26,7 +26,7 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
     ...(unattended === undefined ? withoutHands : problem),
     machines,
     ...(askedBy !== undefined && { askedBy }),
-    // A whole grace period has passed, so this is not a short interruption, and the problem is listed at once.
+    // A whole startup delay has passed, so this is not a short interruption, and the problem is listed at once.
     ...(silent.some(([, { awaits, hasLasted }]) => hasLasted && awaits !== "grace") && { afterMs: 0 }),
     // While the approval request is open, it represents this outage on the attention list. A problem that is already listed stays.
     ...(silent.every(([, { awaits }]) => awaits === "approval") && { afterMs: dayMs }),

@@ -52,7 +52,7 @@ export interface LossWatcher extends SiteController {
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
  * its lease is not renewed), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never seen healthy. After this
  * process could not see the cluster (it has just started, the API did not answer, the process was stopped, or a clock jumped), no machine
- * counts as lost for the grace period. A reload does not start a grace period.
+ * counts as lost for the startup delay. A reload does not start a startup delay.
  *
  * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
  * watched for 15 minutes, the recovery needs approval.
@@ -129,14 +129,14 @@ export function recoveryController(options: {
     else if (next.reachable) beginGrace();
   };
 
-  /** Starts the grace period. Any machine may have been alive until now, so every lease counts as just renewed. */
+  /** Starts the startup delay. Any machine may have been alive until now, so every lease counts as just renewed. */
   const beginGrace = () => {
     timers.seeingSince = clock.mono();
     for (const watched of timers.watched.values()) watched.renewedAt = timers.seeingSince;
     showGrace(timers.seeingSince);
   };
 
-  /** After a reload, the grace period continues with the length that is configured now. */
+  /** After a reload, the startup delay continues with the length that is configured now. */
   const showGrace = (beganAt: number) => {
     endRest();
     noteGraceBegan(runtime, beganAt, graceMs);

@@ -1,6 +1,6 @@
 import type { Clock } from "#events";
 
-/** On a busy host a timer may fire this late although the process was not stopped, however short the grace period is. */
+/** On a busy host a timer may fire this late although the process was not stopped, however short the startup delay is. */
 const lateMs = 5000;
 /**
  * A gap of this length spans several lease renewals. Each renewal shows that the process is running, so a late timer is not mistaken for a
@@ -8,7 +8,7 @@ const lateMs = 5000;
  */
 const longGapMs = 60_000;
 
-/** Notices that this process was stopped, or that its clock was changed, for half of the grace period. */
+/** Notices that this process was stopped, or that its clock was changed, for half of the startup delay. */
 export interface GapWatch {
   /** The longest pause between two calls of `reset` that does not look like a gap. */
   readonly restMs: number;

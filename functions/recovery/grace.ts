@@ -20,7 +20,7 @@ export interface Grace {
 
 const graceRecord = singleRecord<Grace>("seen", "grace.now");
 
-/** Records the newest grace period of any Lightsout instance. The record is only used for display. */
+/** Records the newest startup delay of any Lightsout instance. The record is only used for display. */
 export async function noteGrace(store: Pick<EventStore, "kv">, grace: Grace): Promise<void> {
   await graceRecord.change(store, () => grace);
 }

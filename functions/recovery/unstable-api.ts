@@ -1,14 +1,14 @@
-// Notices that the Kubernetes API fails so often that no grace period ends, and so no loss is ever detected.
+// Notices that the Kubernetes API fails so often that no startup delay ends, and so no loss is ever detected.
 import { defineTimers, humanDuration, lightsout, minuteMs, type Problem, patienceMs, type RuntimeContext } from "#events";
 
 type Instance = Pick<RuntimeContext, "clock" | "picture">;
 
 /** Times are on the monotonic clock. */
 interface Interruptions {
-  /** The grace period that began last, while the API answers. */
+  /** The startup delay that began last, while the API answers. */
   running?: { readonly since: number; readonly until: number } | undefined;
   /**
-   * When the first interrupted grace period began, and when the latest ones were interrupted. A grace period that runs to its end clears
+   * When the first interrupted startup delay began, and when the latest ones were interrupted. A startup delay that runs to its end clears
    * this.
    */
   series?: { readonly since: number; readonly graceMs: number; readonly latest: readonly number[] } | undefined;
@@ -16,12 +16,12 @@ interface Interruptions {
 
 const interruptions = defineTimers((): Interruptions => ({}));
 
-/** One restart of an API server may interrupt two grace periods. */
+/** One restart of an API server may interrupt two startup delays. */
 const tooMany = 3;
 /** Older interruptions do not count: an API that stays down has its own problem. */
 const recentMs = 30 * minuteMs;
 
-/** Notes that a grace period has begun at `since`. */
+/** Notes that a startup delay has begun at `since`. */
 export function noteGraceBegan(runtime: Instance, since: number, graceMs: number): void {
   const timers = interruptions(runtime);
   if (timers.running && timers.running.until <= since) timers.series = undefined;
@@ -40,7 +40,7 @@ export function noteApiLost(runtime: Instance): void {
     now < running.until ? { since: series?.since ?? running.since, graceMs: running.until - running.since, latest } : undefined;
 }
 
-/** Why no loss is detected although the API answers at times; `undefined` if grace periods end. */
+/** Why no loss is detected although the API answers at times; `undefined` if startup delays end. */
 export function whyApiIsUnstable(runtime: Instance): string | undefined {
   const { running, series } = interruptions(runtime);
   const now = runtime.clock.mono();

@@ -158,7 +158,8 @@ function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) 
     if (!shed || !inventory.has(machine)) continue;
     const feeds = feedsOf(machine);
     if (feeds.length === 0) stuck.push({ machine, why: "it is no longer assigned to a UPS in the configuration" });
-    // Tests `outage` instead of `steady`, which a missed reading clears. Only a new outage should end this problem.
+    // A quarantined machine is reported as stuck whenever its UPS has utility power. The test uses `outage`, because one missed reading of
+    // the UPS clears `steady`, and the report would then come and go.
     if (quarantine && feeds.some(({ outage }) => !outage)) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
     if (!quarantine && feeds.some(({ steady }) => steady)) causes.set(machine, since);
   }

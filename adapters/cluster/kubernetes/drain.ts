@@ -21,7 +21,7 @@ interface Blocked {
   readonly isUndecided?: boolean;
 }
 
-/** A pod that takes longer than the default grace period to end is reported, like one whose eviction is refused. */
+/** A pod that takes longer than the default termination grace period to end is reported, like one whose eviction is refused. */
 const usualMs = 30_000;
 /** Most pods end at once, so the first checks come soon. */
 const firstPauseMs = 250;
@@ -121,7 +121,7 @@ export async function previewDrain(access: NodeAccess, machine: string, signal: 
 function whyNotGone({ finalizers, finished, graceSeconds }: PodRead): string {
   if (graceSeconds === 0 && finalizers.length > 0) return `still terminating; waiting for finalizers: ${finalizers.join(", ")}`;
   if (finished) return "still terminating; its containers have ended, but its node has not confirmed that its volumes are unmounted";
-  return `still terminating; its grace period is ${graceSeconds}s and its node has not confirmed that it stopped`;
+  return `still terminating; its termination grace period is ${graceSeconds}s and its node has not confirmed that it stopped`;
 }
 
 const keptFor = {

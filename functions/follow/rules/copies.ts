@@ -4,7 +4,7 @@ import type { Followed, SavedCopies } from "#adapters/machineconfig/port.ts";
 export interface Sighting {
   readonly id: string;
   readonly bootId: string;
-  /** The stored configuration has not changed during this boot: this Talos version would show a newly written one, and shows none. */
+  /** No configuration was written to disk during this boot. True only with a Talos version whose API would report such a write. */
   readonly isDiskUnchanged: boolean;
 }
 

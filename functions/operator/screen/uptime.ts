@@ -23,8 +23,9 @@ type Span = readonly [from: number, to: number];
 const maxPoints = 200;
 
 /**
- * When a machine was on and Ready. Kubernetes never notices a restart that is shorter than its grace period: the Node stays Ready, and no
- * event says that it is back. So a machine counts as Ready while Kubernetes says so, except while it is known to be off or restarting.
+ * When a machine was on and Ready. Kubernetes never notices a restart that is shorter than `node-monitor-grace-period`: the Node stays
+ * Ready, and no event says that it is back. So a machine counts as Ready while Kubernetes says so, except while it is known to be off or
+ * restarting.
  */
 export async function machineHistory(
   name: string,
