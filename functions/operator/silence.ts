@@ -34,6 +34,7 @@ export function silenceText({
   now,
   silence,
   trustInForce,
+  ways,
 }: Omit<Why, "answer">): string | undefined {
   if (!silence || frozen !== undefined || holds.length > 0) return undefined;
   const between = (from: string, to: string) => humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
@@ -42,6 +43,7 @@ export function silenceText({
   const waits = started
     ? `It ${startTexts[started.sign]} ${between(new Date(started.at).toISOString(), now)} ago, and may be booting`
     : `It has not responded for ${between(silence.since, now)}, and may be restarting`;
+  if (ways.length === 0) return `${waits}. It has no BMC and no outlet, so if it stays unresponsive, you must restart it manually`;
   const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
   return `${waits}. ${then}${trustInForce === "observe" || started ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }

@@ -36,11 +36,18 @@ export function trustCommand(program: Command, shell: Shell): void {
         return applyToEach(shell, scopes, async (about) => {
           const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });
           const why = about.scope === "machine" ? await readWhy(shell, about.name) : undefined;
-          const less = why && why.trustInForce !== why.trust ? [paint("yellow", `The effective level is ${trustLine(why)}`)] : [];
-          return { answer: accepted, lines: [`${scopeText(about)}: ${trust}`, ...less] };
+          return { answer: accepted, lines: [`${scopeText(about)}: ${trust}`, ...(why ? effectiveLevelLines(why) : [])] };
         });
       }),
     );
+}
+
+/** Explains a level that does not take full effect yet. */
+function effectiveLevelLines(why: Why): string[] {
+  if (why.trustInForce === why.trust) return [];
+  const { eviction } = why;
+  const evicts = eviction && eviction.obstacle === undefined ? [`Early eviction needs no drill: ${eviction.text}`] : [];
+  return [paint("yellow", `The effective level is ${trustLine(why)}`), ...evicts];
 }
 
 /** A rack has no level of its own: it would compete with that of the pool. So each of its machines gets the level. */

@@ -125,6 +125,10 @@ describe("what is sent", () => {
     const less = `ask: auto is set, but ${trustWhy}`;
     expect((await run("trust", "r740-01")).out).toBe(`r740-01: ${less}`);
     expect((await run("trust", "r740-01", "auto")).out).toBe(`machine r740-01: auto\nThe effective level is ${less}`);
+    const lowered = operator.why;
+    const eviction = { afterMs: 30_000, text: "stateless pods are evicted after 30s of silence" };
+    operator.why = async (machine) => ({ ...(await lowered(machine)), eviction });
+    expect((await run("trust", "r740-01", "auto")).out).toContain(`\nEarly eviction needs no drill: ${eviction.text}`);
     expect(JSON.parse((await run("trust", "r740-01", "--json")).out)).toEqual({
       machine: "r740-01",
       trust: "auto",

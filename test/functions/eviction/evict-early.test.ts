@@ -74,6 +74,7 @@ test("only stateless pods are evicted, without a BMC or a drill, and a machine t
   expect([evicted(), box.node.unschedulable, (await why()).left]).toEqual([["web-0"], true, []]);
   expect((await runs())[0].outcome.result).toMatch(/evicted default\/web-0; left in place: default\/other-0 \(it has a volume claim/);
   await pass(120);
+  expect((await why()).answer).toContain("It has no BMC and no outlet, so if it stays unresponsive, you must restart it manually");
   box.isolate(false);
   await pass(15);
   expect([box.node.unschedulable, box.pods, box.writes]).toEqual([false, others, []]);
