@@ -201,9 +201,9 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 test("the function and the tests on the page about functions compile with the types of the package", async () => {
   expect(files.map(({ name }) => name)).toEqual([
     "own/nic-stuck.ts",
+    "own/nic-stuck.test.ts",
     "own/nightly-power.ts",
     "own/disk-ticket.ts",
-    "own/nic-stuck.test.ts",
     "own/cold-boot.ts",
   ]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
