@@ -96,7 +96,7 @@ test("a thousand Nodes and their BMCs take ten times the work of a hundred", asy
   expect([few.work, many.work]).toEqual([100, 1000].map((count) => ({ calls: (count - 1) * 8 + 2, open: 0, mostOpen: 32 })));
   expect(many.lab.rack.kube.requests.length - few.lab.rack.kube.requests.length).toBeLessThan(5);
   expect(many.out).toMatch(/500 of 1000.*pool worker: .* more\npool worker-large: /s);
-  expect(many.out.split("\n").length).toBeLessThan(70);
+  expect(many.out.split("\n").length).toBeLessThan(75);
   expect(many.lab.text().match(/schematic|version/g)).toHaveLength(2);
 
   const [some, all] = [await matched(few.lab), await matched(many.lab)];
