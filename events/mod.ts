@@ -1,33 +1,15 @@
-export type { ActCode } from "./act-code.ts";
-export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./attention/acceptances.ts";
 export { byHand } from "./attention/advice.ts";
-export { type Action, applyManifest, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
-export { kindOfEntry, offersCommand } from "./attention/entry.ts";
-export { findProblemHelp, helpLines, type ProblemHelp } from "./attention/help/mod.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
-export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
-export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
-export { createAttention } from "./attention/list.ts";
-export { type Advice, type Problem, type ProblemSource, problemId } from "./attention/problem.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
-export { renderProblem } from "./attention/render.ts";
 export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";
 export { orderInstead } from "./attention/waits.ts";
-export type { Bus, StoredEvent } from "./bus.ts";
-export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus.ts";
-export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
-export * from "./catalogue/mod.ts";
-export { functionsIn, orderedBy } from "./chain.ts";
-export { type Claim, createClaims } from "./claims.ts";
-export type { Ages, AgeTimers, Clock } from "./clock.ts";
-export { agesIn, createAges, scaledClock, systemClock } from "./clock.ts";
-export { type Controller, type ControllerContext, type Release, type Round, type RunningController, runController } from "./controller.ts";
-export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
-export { controllerProblem } from "./controller-problems.ts";
-export { traced } from "./debug.ts";
-export { jsonText } from "./deep-json.ts";
+export type { Bus, StoredEvent } from "./bus/bus.ts";
+export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus/bus.ts";
+export { functionsIn, orderedBy } from "./bus/chain.ts";
+export { maxEventDepth, whyTooDeep } from "./bus/event-limits.ts";
+export { createSecrets, minSecretLength, type Secrets, type SiteSecrets } from "./bus/secrets.ts";
 export type {
   ChatCommand,
   CloudEvent,
@@ -40,57 +22,27 @@ export type {
   ParsedEvent,
   RemoteEvent,
   StoredCloudEvent,
-} from "./define-event.ts";
-export { type DeclaringCall, declaringCalls, defineEvent, stableId } from "./define-event.ts";
-export type { Duration } from "./duration.ts";
+} from "./catalogue/define-event.ts";
+export { type DeclaringCall, declaringCalls, defineEvent, stableId } from "./catalogue/define-event.ts";
+export * from "./catalogue/mod.ts";
+export { type RepairLevel, repairLevels } from "./catalogue/repair-levels.ts";
+export type { BuiltinType } from "./catalogue/shadowing.ts";
 export {
-  dayMs,
-  durationPattern,
-  durationSpelling,
-  hourMs,
-  humanDuration,
-  isDuration,
-  milliseconds,
-  minuteMs,
-  readDuration,
-} from "./duration.ts";
-export type { DeviceErrorCode, Effect } from "./errors.ts";
-export {
-  BusyError,
-  DeniedError,
-  DeviceError,
-  effectOf,
-  explain,
-  GateClosedError,
-  hasUnknownEffect,
-  isDeviceFailure,
-  isRejection,
-  LightsoutError,
-  messageOf,
-  pauseAfterRefusal,
-  RefusedError,
-  TerminalError,
-  UnsupportedError,
-} from "./errors.ts";
-export { maxEventDepth, whyTooDeep } from "./event-limits.ts";
-export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
-export { saveTimers } from "./expiry-keeper.ts";
-export { type FleetPicture, recordsIn } from "./fleet-picture.ts";
-export {
-  distinctWarnings,
-  loadWarnings,
-  type RunWarnings,
-  runWarningsRecord,
-  warningKey,
-  warningLine,
-  warningsOfFunction,
-} from "./function-warnings.ts";
-export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
-export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
-export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
-export { hardwareRecord, partKinds, worstHealth } from "./hardware-seen.ts";
-export { cut, harmless, harmlessJson } from "./harmless.ts";
-export { healthOutline } from "./health-outline.ts";
+  builtinEvents,
+  builtinTypeOf,
+  byName,
+  definitionOf,
+  eventsOf,
+  isBuiltinThat,
+  isEventOf,
+  shadowsBuiltin,
+} from "./catalogue/shadowing.ts";
+export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./catalogue/triggers.ts";
+export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./observed/gpus.ts";
+export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./observed/gpus.ts";
+export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./observed/hardware.ts";
+export { hardwareRecord, partKinds, worstHealth } from "./observed/hardware.ts";
+export { healthOutline } from "./observed/health-outline.ts";
 export {
   compareIdentity,
   type Identity,
@@ -104,10 +56,7 @@ export {
   uuidByteOrders,
   uuidChecksum,
   withSerials,
-} from "./identity.ts";
-export type { Incident, Incidents } from "./incidents.ts";
-export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
-export { createSettling, type Input, recordChanges, resyncMs, shareSubscription, storeChanges, watchAll, withRest } from "./inputs.ts";
+} from "./observed/identity.ts";
 export {
   type FactoryInstaller,
   factoryInstaller,
@@ -116,52 +65,9 @@ export {
   publicFactory,
   repositoryOf,
   versionPlaceholder,
-} from "./installers.ts";
-export type { PastAct } from "./interruptions.ts";
-export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
-export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunFault, RunStatus, Verdict } from "./journal.ts";
-export { isFinished, journalSubject, proposalSource, RunLostError, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
-export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
-export type { Json, StepResult } from "./json.ts";
-export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";
-export { isLeader, whileLeading } from "./leader.ts";
-export { clearLeases, type KnownMachines, type LeaseTimes, machinesOfWorkers, shareOf } from "./leases.ts";
-export type { Ledger, LedgerEntry } from "./ledger.ts";
-export {
-  createLedger,
-  endAsleep,
-  endCut,
-  endShed,
-  failedRevival,
-  isAsleep,
-  isStandingOrder,
-  oldEtcdText,
-  replaceDesired,
-  setShed,
-  standingCut,
-  standingLeftOff,
-  standingOrderCode,
-  switchedOffBy,
-  withLife,
-} from "./ledger.ts";
-export { type Life, type LifeMark, mayBeBooting, startTexts } from "./life.ts";
-export type { LocalProblem } from "./local-problems.ts";
-export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, mapInSlices, startPolling } from "./loops.ts";
-export { cached, memoize, shareReadings } from "./memoize.ts";
-export { createMemoryStore } from "./memory-store.ts";
-export { edits, nearest } from "./nearest.ts";
-export { oneAtATime, oneAtATimeByKey } from "./one-at-a-time.ts";
-export { whyNotAt } from "./ordered-time.ts";
-export {
-  codeOfAct,
-  endingText,
-  isEndedByPerson,
-  needlessCode,
-  outcomeOfEnd,
-  outcomeOfRun,
-  outcomeText,
-  type RunOutcome,
-} from "./outcome.ts";
+} from "./observed/installers.ts";
+export type { SeenHealthy, Watch } from "./observed/last-healthy.ts";
+export { createSeenHealthy, healthyRecord } from "./observed/last-healthy.ts";
 export {
   awaitsConfirmation,
   commonParts,
@@ -172,11 +78,7 @@ export {
   partKey,
   partOfAlert,
   type TrackedFault,
-} from "./part-faults.ts";
-export { type PauseSetting, pausesIn, readPause, setPause } from "./pauses.ts";
-export { personText } from "./person-text.ts";
-export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";
-export { latestPower, type Switched } from "./power-latest.ts";
+} from "./observed/part-faults.ts";
 export {
   alertsKey,
   alertsRecord,
@@ -199,23 +101,20 @@ export {
   powerRecord,
   type Watts,
   wattsKey,
-} from "./power-seen.ts";
-export { answerOrReason, ifAnswered, ignoreDeviceFailure, onDeviceFailure } from "./readings.ts";
-export { createRecords, followBucket, type Records } from "./records.ts";
-export { type RepairLevel, repairLevels } from "./repair-levels.ts";
-export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
-export type { Rate, Reservations, Use } from "./reservations.ts";
-export { createReservations, createSlot, parseRate } from "./reservations.ts";
-export { restartedBy, restartedOtherwise, restartsMachine } from "./restarts.ts";
-export { noteRestored } from "./restored.ts";
-export type { Loss } from "./rounds.ts";
-export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./rounds.ts";
-export { guardText, runText } from "./run-words.ts";
-export type { RunSummary, Runs } from "./runs.ts";
-export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
-export { Approved } from "./runtime/approved.ts";
-export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
-export { createControl } from "./runtime/control.ts";
+} from "./observed/power.ts";
+export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./observed/power-failure.ts";
+export { type Life, type LifeMark, mayBeBooting, startTexts } from "./observed/start-signs.ts";
+export { type Action, applyManifest, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./problems/command.ts";
+export { kindOfEntry, offersCommand } from "./problems/entry.ts";
+export { findProblemHelp, helpLines, type ProblemHelp } from "./problems/help/mod.ts";
+export { type ProblemKind, traitsOf } from "./problems/kinds.ts";
+export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./problems/list.ts";
+export { createAttention } from "./problems/list.ts";
+export type { LocalProblem } from "./problems/local-problems.ts";
+export { type Advice, type Problem, type ProblemSource, problemId } from "./problems/problem.ts";
+export { renderProblem } from "./problems/render.ts";
+export type { ActCode } from "./runs/act-code.ts";
+export { type Claim, createClaims } from "./runs/claims.ts";
 export type {
   Act,
   ActIntent,
@@ -236,7 +135,96 @@ export type {
   RunOptions,
   Sequel,
   Step as PublicStep,
-} from "./runtime/function.ts";
+} from "./runs/function.ts";
+export {
+  distinctWarnings,
+  loadWarnings,
+  type RunWarnings,
+  runWarningsRecord,
+  warningKey,
+  warningLine,
+  warningsOfFunction,
+} from "./runs/function-warnings.ts";
+export type { PastAct } from "./runs/interruptions.ts";
+export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./runs/interruptions.ts";
+export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunFault, RunStatus, Verdict } from "./runs/journal.ts";
+export {
+  isFinished,
+  journalSubject,
+  proposalSource,
+  RunLostError,
+  readJournal,
+  runIdOf,
+  runOfSource,
+  sourceOfRun,
+} from "./runs/journal.ts";
+export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./runs/journal-queries.ts";
+export {
+  codeOfAct,
+  endingText,
+  isEndedByPerson,
+  needlessCode,
+  outcomeOfEnd,
+  outcomeOfRun,
+  outcomeText,
+  type RunOutcome,
+} from "./runs/outcome.ts";
+export type { ActVerb, Permit } from "./runs/permit.ts";
+export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runs/permit.ts";
+export { latestPower, type Switched } from "./runs/power-latest.ts";
+export { checksWhole, isRepair, isSickRepair } from "./runs/repair-kinds.ts";
+export type { Rate, Reservations, Use } from "./runs/reservations.ts";
+export { createReservations, createSlot, parseRate } from "./runs/reservations.ts";
+export { restartedBy, restartedOtherwise, restartsMachine } from "./runs/restarts.ts";
+export { guardText, runText } from "./runs/run-words.ts";
+export type { RunSummary, Runs } from "./runs/runs.ts";
+export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs/runs.ts";
+export {
+  longStepMs,
+  type StepTitle,
+  type StepTitles,
+  stepTitle,
+  type Titled,
+  titledReason,
+  undoneIn,
+  undoneWords,
+  withTitle,
+} from "./runs/step-titles.ts";
+export { summaryWithJournal } from "./runs/summary-with-journal.ts";
+export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./runtime/acceptances.ts";
+export { Approved } from "./runtime/approved.ts";
+export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
+export { createControl } from "./runtime/control.ts";
+export {
+  type Controller,
+  type ControllerContext,
+  type Release,
+  type Round,
+  type RunningController,
+  runController,
+} from "./runtime/controller/controller.ts";
+export {
+  allowForRealTimeouts,
+  type ControllerHealth,
+  controllerHealth,
+  isBroken,
+  registerController,
+} from "./runtime/controller/health.ts";
+export {
+  createSettling,
+  type Input,
+  recordChanges,
+  resyncMs,
+  shareSubscription,
+  storeChanges,
+  watchAll,
+  withRest,
+} from "./runtime/controller/inputs.ts";
+export { isLeader, whileLeading } from "./runtime/controller/leader.ts";
+export { controllerProblem } from "./runtime/controller/problems.ts";
+export { controllerSources, type SiteController } from "./runtime/controller/site-controller.ts";
+export { defineTimers, handOverTimers, type TimerOwner } from "./runtime/controller/timers.ts";
+export { saveTimers } from "./runtime/expiry-keeper.ts";
 export type {
   FunctionStep,
   Notice,
@@ -250,8 +238,6 @@ export type {
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 // Built-in code gets the stricter steps under the usual name.
 export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless, resolvedIf } from "./runtime/needless.ts";
-export type { ActVerb, Permit } from "./runtime/permit.ts";
-export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
@@ -259,47 +245,114 @@ export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { overdueId } from "./runtime/run/restart.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
+export { isUnlisted, unlistedName } from "./runtime/unlisted-people.ts";
+export { whyNotAt } from "./runtime/wake-time.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.ts";
 export { intakeConsumers } from "./runtime/worker/intake.ts";
 export type { Office, PrecedenceTable } from "./runtime/worker/office.ts";
+export type { Loss } from "./runtime/worker/recovery-rounds.ts";
+export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./runtime/worker/recovery-rounds.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
-export { createSecrets, minSecretLength, type Secrets, type SiteSecrets } from "./secrets.ts";
-export type { SeenHealthy, Watch } from "./seen-healthy.ts";
-export { createSeenHealthy, healthyRecord } from "./seen-healthy.ts";
-export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./senders.ts";
-export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./settings.ts";
-export type { BuiltinType } from "./shadowing.ts";
-export { builtinEvents, builtinTypeOf, byName, definitionOf, eventsOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
-export { shellWord } from "./shell-word.ts";
-export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
-export { controllerSources, type SiteController } from "./site-controller.ts";
+export { permissionEnd, startTimer, type Timed } from "./state/expiry.ts";
+export { type FleetPicture, recordsIn } from "./state/fleet-picture.ts";
+export type { Incident, Incidents } from "./state/incidents.ts";
+export { createIncidents, incidentEventId, isRecovery } from "./state/incidents.ts";
+export type { Ledger, LedgerEntry } from "./state/ledger.ts";
 export {
-  longStepMs,
-  type StepTitle,
-  type StepTitles,
-  stepTitle,
-  type Titled,
-  titledReason,
-  undoneIn,
-  undoneWords,
-  withTitle,
-} from "./step-titles.ts";
-export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, StoreSpace, Stream, Subject } from "./store.ts";
-export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";
-export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";
-export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
-export { createStorms, type Storm, type Storms } from "./storms.ts";
-export { summaryWithJournal } from "./summary-with-journal.ts";
-export { raceAbort, withDeadline, withinOr, withTimeout } from "./time-limits.ts";
-export { defineTimers, handOverTimers, type TimerOwner } from "./timers.ts";
-export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
-export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
-export { isUnlisted, unlistedName } from "./unlisted.ts";
-export { type Dated, momentOf } from "./uptime.ts";
-export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
-export { abridged, counted, listed, plural } from "./words.ts";
-export { withWriteHealth } from "./write-health.ts";
+  createLedger,
+  endAsleep,
+  endCut,
+  endShed,
+  failedRevival,
+  isAsleep,
+  isStandingOrder,
+  oldEtcdText,
+  replaceDesired,
+  setShed,
+  standingCut,
+  standingLeftOff,
+  standingOrderCode,
+  switchedOffBy,
+  withLife,
+} from "./state/ledger.ts";
+export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
+export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
+export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";
+export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./state/settings.ts";
+export { createStorms, type Storm, type Storms } from "./state/storms.ts";
+export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store/format.ts";
+export { clearLeases, type KnownMachines, type LeaseTimes, machinesOfWorkers, shareOf } from "./store/leases.ts";
+export { createMemoryStore } from "./store/memory-store.ts";
+export { createRecords, followBucket, type Records } from "./store/records.ts";
+export { noteRestored } from "./store/restored.ts";
+export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./store/signature.ts";
+export type {
+  Appended,
+  Bucket,
+  EventStore,
+  Kv,
+  KvEntry,
+  Log,
+  LogRecord,
+  Stop,
+  StoreHealth,
+  StoreSpace,
+  Stream,
+  Subject,
+} from "./store/store.ts";
+export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store/store.ts";
+export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store/transfer.ts";
+export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./store/typed-records.ts";
+export { withWriteHealth } from "./store/write-health.ts";
+export { limitBytes, readAll, TooLongError } from "./util/byte-limit.ts";
+export type { Ages, AgeTimers, Clock } from "./util/clock.ts";
+export { agesIn, createAges, scaledClock, systemClock } from "./util/clock.ts";
+export { traced } from "./util/debug.ts";
+export { jsonText } from "./util/deep-json.ts";
+export type { Duration } from "./util/duration.ts";
+export {
+  dayMs,
+  durationPattern,
+  durationSpelling,
+  hourMs,
+  humanDuration,
+  isDuration,
+  milliseconds,
+  minuteMs,
+  readDuration,
+} from "./util/duration.ts";
+export type { DeviceErrorCode, Effect } from "./util/errors.ts";
+export {
+  BusyError,
+  DeniedError,
+  DeviceError,
+  effectOf,
+  explain,
+  GateClosedError,
+  hasUnknownEffect,
+  isDeviceFailure,
+  isRejection,
+  LightsoutError,
+  messageOf,
+  pauseAfterRefusal,
+  RefusedError,
+  TerminalError,
+  UnsupportedError,
+} from "./util/errors.ts";
+export type { Json, StepResult } from "./util/json.ts";
+export { canonical, isObject, isSameJson, jsonOf, present } from "./util/json.ts";
+export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, mapInSlices, startPolling } from "./util/loops.ts";
+export { cached, memoize, shareReadings } from "./util/memoize.ts";
+export { oneAtATime, oneAtATimeByKey } from "./util/one-at-a-time.ts";
+export { answerOrReason, ifAnswered, ignoreDeviceFailure, onDeviceFailure } from "./util/readings.ts";
+export { edits, nearest } from "./util/text/nearest.ts";
+export { personText } from "./util/text/person-text.ts";
+export { cut, harmless, harmlessJson } from "./util/text/sanitize.ts";
+export { shellWord } from "./util/text/shell-word.ts";
+export { abridged, counted, listed, plural } from "./util/text/words.ts";
+export { raceAbort, withDeadline, withinOr, withTimeout } from "./util/time-limits.ts";
+export { type Dated, momentOf } from "./util/uptime.ts";
+export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./util/versions.ts";

@@ -1,20 +1,20 @@
 // What the command line needs of the core. Unlike mod.ts it loads neither zod nor the runtime, which would double the time of a command.
 
-export { systemClock } from "./clock.ts";
-export { dayMs, humanDuration, milliseconds, readDuration } from "./duration.ts";
-export { explain, LightsoutError, messageOf } from "./errors.ts";
-export { partKinds } from "./hardware-seen.ts";
-export { cut, harmless, harmlessJson } from "./harmless.ts";
-export { factoryInstaller, publicFactory, versionPlaceholder } from "./installers.ts";
-export { formatIsoTimes } from "./iso-times.ts";
-export { waitsFor } from "./journal-queries.ts";
-export { isObject, present } from "./json.ts";
-export { forEachConcurrently } from "./loops.ts";
-export { personText } from "./person-text.ts";
-export { repairLevels } from "./repair-levels.ts";
-export { guardText, runText } from "./run-words.ts";
-export { shellWord } from "./shell-word.ts";
-export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./step-titles.ts";
-export { summaryWithJournal } from "./summary-with-journal.ts";
-export { fullVersion } from "./versions.ts";
-export { abridged, counted, listed, plural } from "./words.ts";
+export { repairLevels } from "./catalogue/repair-levels.ts";
+export { partKinds } from "./observed/hardware.ts";
+export { factoryInstaller, publicFactory, versionPlaceholder } from "./observed/installers.ts";
+export { waitsFor } from "./runs/journal-queries.ts";
+export { guardText, runText } from "./runs/run-words.ts";
+export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./runs/step-titles.ts";
+export { summaryWithJournal } from "./runs/summary-with-journal.ts";
+export { systemClock } from "./util/clock.ts";
+export { dayMs, humanDuration, milliseconds, readDuration } from "./util/duration.ts";
+export { explain, LightsoutError, messageOf } from "./util/errors.ts";
+export { isObject, present } from "./util/json.ts";
+export { forEachConcurrently } from "./util/loops.ts";
+export { formatIsoTimes } from "./util/text/iso-times.ts";
+export { personText } from "./util/text/person-text.ts";
+export { cut, harmless, harmlessJson } from "./util/text/sanitize.ts";
+export { shellWord } from "./util/text/shell-word.ts";
+export { abridged, counted, listed, plural } from "./util/text/words.ts";
+export { fullVersion } from "./util/versions.ts";

@@ -10,17 +10,17 @@
  * const schema = z.strictObject({ machine: z.string().min(1) });
  */
 export { z } from "zod";
+export { collectEvidence } from "./recovery/steps/lost.ts";
 export {
   createWorker, createWorkerOn, keepLooking, type LeaseTimes, nextRounds, type Precedence, type StoredEventOf, spread, tellLoss,
   type Word, type WorkerOptions,
-} from "./compat/deprecated.ts";
-export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
-export { fence } from "./fragments/fence.ts";
-export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
-export { cordon, takeOutOfService, uncordon } from "./fragments/public-service.ts";
-export { proveReturned } from "./fragments/service.ts";
-export { confirmLost } from "./probes/lost.ts";
-export { collectEvidence } from "./recovery/steps/lost.ts";
+} from "./shared/define/compat/deprecated.ts";
+export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./shared/define/define.ts";
+export { confirmLost } from "./shared/probes/lost.ts";
+export { fence } from "./shared/steps/fence.ts";
+export { forceOff, gracefulOff, powerOn, stayOff } from "./shared/steps/power.ts";
+export { cordon, takeOutOfService, uncordon } from "./shared/steps/public-service.ts";
+export { proveReturned } from "./shared/steps/service.ts";
 
 // Triggers and steps of small functions.
 

@@ -1,4 +1,4 @@
-import { findProblemHelp, helpLines, helpSections, problemHelp } from "#events/attention/help/mod.ts";
+import { findProblemHelp, helpLines, helpSections, problemHelp } from "#events/problems/help/mod.ts";
 import { Failure } from "./failure.ts";
 import type { Line } from "./layout.ts";
 import type { Shell } from "./shell.ts";

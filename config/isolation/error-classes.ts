@@ -1,8 +1,8 @@
 // Errors keep their class across the bridge, because the runtime and functions decide by it.
 
 import { RunLostError, TooLongError } from "#events";
-import * as errors from "#events/errors.ts";
 import { RunEnd } from "#events/runtime/control.ts";
+import * as errors from "#events/util/errors.ts";
 
 const native = { AggregateError, DOMException, Error, RangeError, ReferenceError, SyntaxError, TypeError, URIError };
 

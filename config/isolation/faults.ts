@@ -1,7 +1,7 @@
 // Keeps what has gone wrong with each of the site's files, and disables a function that keeps ending its process.
 import { basename } from "node:path";
 import { dayMs, explain, isSameJson, present, readPause, setPause } from "#events";
-import { type FileFault, faultsRecord, isResumed } from "#functions/supervision/records.ts";
+import { type FileFault, faultsRecord, isResumed } from "#functions/monitoring/supervision/records.ts";
 import type { SiteCodeSurroundings } from "./surroundings.ts";
 
 /** What is known of a file when something goes wrong with it. */

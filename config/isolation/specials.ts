@@ -1,6 +1,6 @@
 // The server's side of the values whose identity matters: event definitions and permits.
 import { admit, builtinEvents, type EventDefinition, type Permit } from "#events";
-import { isPermit } from "#events/runtime/permit.ts";
+import { isPermit } from "#events/runs/permit.ts";
 import type { EventDescription } from "./protocol.ts";
 import type { SpecialValues } from "./values.ts";
 

@@ -15,11 +15,11 @@ import {
   systemClock,
   withinOr,
 } from "#events";
-import { unstorableEvent, whyTooDeep } from "#events/event-limits.ts";
+import { unstorableEvent, whyTooDeep } from "#events/bus/event-limits.ts";
 import { withFrame } from "#events/runtime/run/faults.ts";
 import { supervisedRunOf } from "#events/runtime/run/supervised.ts";
-import { noteGuess } from "#functions/compat/old-result.ts";
-import { titlesFrom } from "#functions/define.ts";
+import { noteGuess } from "#functions/shared/define/compat/old-result.ts";
+import { titlesFrom } from "#functions/shared/define/define.ts";
 import type { Faults } from "./faults.ts";
 import type { Group } from "./group.ts";
 import type { ChildApi, EventDescription, FunctionDescription, OwnEventDescription, RunRequest } from "./protocol.ts";

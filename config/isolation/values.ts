@@ -1,6 +1,6 @@
 // How values cross the bridge. Data is copied. Everything else becomes a stand-in, which is the original again when it is sent back.
-import { TerminalError } from "#events/errors.ts";
-import { isPlain } from "#events/json.ts";
+import { TerminalError } from "#events/util/errors.ts";
+import { isPlain } from "#events/util/json.ts";
 import { classOf, createError } from "./error-classes.ts";
 
 /** JSON in which an object with the key `$` stands for something that JSON lacks. */

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { duration, type Limit, limit, share, whole } from "#adapters/quantities.ts";
 import { choice, section } from "#adapters/values.ts";
-import { defaultBudget } from "#functions/rules/budget.ts";
+import { defaultBudget } from "#functions/shared/rules/budget.ts";
 
 /** How often one machine is recovered before a person is asked. All three limits apply. */
 const perMachine: Limit[] = [...defaultBudget.perMachine];

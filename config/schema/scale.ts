@@ -2,7 +2,7 @@ import { z } from "zod";
 import { duration, whole } from "#adapters/quantities.ts";
 import { choice, flag, section } from "#adapters/values.ts";
 import { type Duration, milliseconds } from "#events";
-import { defaultWakesPerDay } from "#functions/rules/policy.ts";
+import { defaultWakesPerDay } from "#functions/shared/rules/policy.ts";
 import { cron } from "./schedule.ts";
 
 const count = whole(0, 100_000);

@@ -3,7 +3,7 @@ import type { Trust } from "#adapters/inventory/mod.ts";
 import { duration, whole } from "#adapters/quantities.ts";
 import { choice, path, Refused, type Secret, section, text, value, word } from "#adapters/values.ts";
 import { builtinEvents, type Duration, nearest, present } from "#events";
-import type { PoolUpgrade } from "#functions/rules/policy.ts";
+import type { PoolUpgrade } from "#functions/shared/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";
 import { type ColumnNames, columns } from "./csv-columns.ts";

@@ -1,5 +1,5 @@
 import { Refused, section, value, word } from "#adapters/values.ts";
-import type { MaxUnavailable } from "#functions/rules/policy.ts";
+import type { MaxUnavailable } from "#functions/shared/rules/policy.ts";
 
 const form = /^([1-9]\d{0,4}|(100|[1-9]\d?(\.\d{1,2})?|0\.(0[1-9]|[1-9]\d?)) ?%)$/;
 

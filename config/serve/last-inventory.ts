@@ -13,7 +13,7 @@ import {
   listed,
   type Signer,
 } from "#events";
-import { createRecords } from "#events/records.ts";
+import { createRecords } from "#events/store/records.ts";
 import type { InventoryFile, WrittenInventory } from "../inventory-file.ts";
 import { isRawMap } from "../schema/document.ts";
 

@@ -1,6 +1,6 @@
 import { type LogLevel, logLevels } from "#adapters/cli/log-levels.ts";
 import type { Fact, RunName, RuntimeLog } from "#events";
-import { debugChannel } from "#events/debug.ts";
+import { debugChannel } from "#events/util/debug.ts";
 import { traceRedfish } from "../wire/trace.ts";
 import type { LogOutput } from "./logging.ts";
 

@@ -3,10 +3,10 @@ import { createDnsmasqConfig, type UnknownMachines } from "#adapters/netboot/mod
 import type { Arm, Arms } from "#adapters/netboot/port.ts";
 import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
 import { LightsoutError } from "#events";
-import type { Ports } from "#functions/define.ts";
 import { refusedBoot } from "#functions/operator/why.ts";
-import { keptTarget } from "#functions/probes/system.ts";
-import { onTrialText, unstoredTrial } from "#functions/probes/trial.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import { keptTarget } from "#functions/shared/probes/system.ts";
+import { onTrialText, unstoredTrial } from "#functions/shared/probes/trial.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "./attention.ts";
 

@@ -5,7 +5,7 @@ import { createResolver } from "#adapters/dns/resolver.ts";
 import { outletPort } from "#adapters/power/mains/drivers.ts";
 import { hostOf } from "#adapters/url-host.ts";
 import { present, systemClock } from "#events";
-import type { Endpoint, Role } from "#functions/dependencies/rules/find.ts";
+import type { Endpoint, Role } from "#functions/monitoring/dependencies/rules/find.ts";
 import { notifyLists } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 

@@ -5,9 +5,9 @@ import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 import { type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited } from "#events";
-import { definedEvents } from "#events/define-event.ts";
-import { withImpliedPorts } from "#functions/compat/deprecated.ts";
-import { withEventWarnings } from "#functions/warnings/declarations.ts";
+import { definedEvents } from "#events/catalogue/define-event.ts";
+import { withImpliedPorts } from "#functions/shared/define/compat/deprecated.ts";
+import { withEventWarnings } from "#functions/shared/define/warnings/declarations.ts";
 import { mistakeIn, notLoaded } from "./function-mistakes.ts";
 import { digestOf, readSources } from "./function-sources.ts";
 

@@ -1,8 +1,8 @@
 // What can be wrong with a function's file, and what to do about it.
 import { pathToFileURL } from "node:url";
 import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, nearest } from "#events";
-import { oldPortNames } from "#functions/compat/deprecated.ts";
-import { portNames } from "#functions/define.ts";
+import { oldPortNames } from "#functions/shared/define/compat/deprecated.ts";
+import { portNames } from "#functions/shared/define/define.ts";
 import { triggerMistake } from "./function-triggers.ts";
 
 /** Why a file's default export cannot run beside the site's functions that were loaded before it. */

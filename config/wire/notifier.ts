@@ -7,7 +7,7 @@ import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
 import { memoize, milliseconds, type SiteController } from "#events";
-import { leastGraceMs } from "#functions/recovery/grace.ts";
+import { leastGraceMs } from "#functions/recovery/controllers/grace.ts";
 import { formatIsoTimes } from "#plain";
 import { notifyLists } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { milliseconds } from "#events";
-import type { Policy, Scale } from "#functions/rules/policy.ts";
-import type { StormLimits } from "#functions/rules/storms.ts";
+import type { Policy, Scale } from "#functions/shared/rules/policy.ts";
+import type { StormLimits } from "#functions/shared/rules/storms.ts";
 import { scalerOf } from "../schema/autoscaler.ts";
 import { readCron } from "../schema/cron.ts";
 import { createQuietUntil } from "../schema/quiet.ts";

@@ -5,9 +5,9 @@ import type { Mains } from "#adapters/power/mains/port.ts";
 import type { BmcAbout, Power, Powers, Recording, RecordingOptions, SelfDescribing } from "#adapters/power/port.ts";
 import { createDisplayPower } from "#adapters/power/reads.ts";
 import { type ActVerb, type Clock, type FunctionSpec, UnsupportedError } from "#events";
-import type { Supply } from "#functions/fleet/supplies.ts";
-import { isRunbook } from "#functions/rules/traits.ts";
-import { fedBy } from "#functions/ups/rules/battery.ts";
+import type { Supply } from "#functions/shared/fleet/supplies.ts";
+import { isRunbook } from "#functions/shared/rules/traits.ts";
+import { fedBy } from "#functions/shared/rules/ups/battery.ts";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 
 const bmcVerbs: readonly ActVerb[] = ["power-on", "power-off", "force-off", "reset", "boot-once", "reset-controller", "flash", "set-bios"];

@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type EventStore, powerRecord } from "#events";
-import { vouchedSerials } from "#functions/rules/identity.ts";
+import { vouchedSerials } from "#functions/shared/rules/identity.ts";
 
 /** Every serial of a machine, as its own BMC reports them. Empty if they are not known. */
 export type SerialsOf = (machine: string) => Promise<readonly string[]>;

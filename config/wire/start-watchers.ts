@@ -1,10 +1,10 @@
 import { finderOf } from "#adapters/inventory/mod.ts";
 import type { PowerWatcher } from "#adapters/power/watcher.ts";
 import { attentionController, controllerSources, isDeviceFailure, runController, type SiteController } from "#events";
-import { findSick } from "#functions/diagnosis/problems.ts";
-import { nodeChanges } from "#functions/fleet/node-changes.ts";
-import { isKnownRefusal } from "#functions/readiness/access.ts";
-import { createIsCovered } from "#functions/recovery/covered.ts";
+import { isKnownRefusal } from "#functions/operator/readiness/access.ts";
+import { createIsCovered } from "#functions/recovery/controllers/covered.ts";
+import { findSick } from "#functions/repair/controllers/diagnosis/problems.ts";
+import { nodeChanges } from "#functions/shared/fleet/node-changes.ts";
 import type { Config } from "../schema/schema.ts";
 import { refusedConfiguration } from "./attention.ts";
 import { derivedSources, polledSources } from "./problem-sources.ts";

@@ -1,6 +1,6 @@
 import type { TokenRow } from "#adapters/operator/port.ts";
 import { type Clock, type EventStore, encodeToken, explain, type RuntimeLog } from "#events";
-import { createRecords } from "#events/records.ts";
+import { createRecords } from "#events/store/records.ts";
 import type { Config } from "../schema/schema.ts";
 
 type Use = NonNullable<TokenRow["lastUse"]>;

@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isObject } from "#events";
-import { debug, debugChannel, errorCodes, traced } from "#events/debug.ts";
+import { debug, debugChannel, errorCodes, traced } from "#events/util/debug.ts";
 
 /** The methods with which ports hand out the devices of one machine. */
 const selectors: readonly unknown[] = ["of", "outlets"];

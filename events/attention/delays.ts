@@ -1,7 +1,7 @@
 // How long each problem has lasted. A worker measures that on its monotonic clock. The store keeps when each pending problem began, so that
 // a reload, a restart or a new leader continues the delay.
 import type { RuntimeContext } from "../runtime/context.ts";
-import { singleRecord } from "../typed-records.ts";
+import { singleRecord } from "../store/typed-records.ts";
 
 /** Something that is listed only after it has lasted for `afterMs`. */
 interface Delayed {

@@ -1,9 +1,10 @@
 // How the diagnoses of machines join the other problems. A machine that a problem already names as down gets its cause into that problem.
 // The other machines get one problem for each cause.
-import { listed } from "../words.ts";
-import { type Command, isCommand, lightsout } from "./command.ts";
-import { traitsOf } from "./kinds.ts";
-import { type Advice, type Problem, problemId } from "./problem.ts";
+
+import { type Command, isCommand, lightsout } from "../problems/command.ts";
+import { traitsOf } from "../problems/kinds.ts";
+import { type Advice, type Problem, problemId } from "../problems/problem.ts";
+import { listed } from "../util/text/words.ts";
 
 /** Why one machine does not serve, as far as the merge must know. */
 export interface DiagnosedMachine {

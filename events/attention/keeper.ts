@@ -1,14 +1,14 @@
-import { RecordedError, type Round, runController } from "../controller.ts";
-import { blockingControllerProblems, createControllerProblems } from "../controller-problems.ts";
-import { explain } from "../errors.ts";
-import { gpusRecord } from "../gpus.ts";
-import { healthOutline } from "../health-outline.ts";
-import { type RecordFilter, recordChanges, watchAll } from "../inputs.ts";
-import { alertsRecord, powerRecord } from "../power-seen.ts";
-import type { SiteController } from "../site-controller.ts";
-import type { Stop } from "../store.ts";
-import { isAcceptanceKey } from "./acceptances.ts";
-import type { Problem } from "./problem.ts";
+import { gpusRecord } from "../observed/gpus.ts";
+import { healthOutline } from "../observed/health-outline.ts";
+import { alertsRecord, powerRecord } from "../observed/power.ts";
+import type { Problem } from "../problems/problem.ts";
+import { isAcceptanceKey } from "../runtime/acceptances.ts";
+import { RecordedError, type Round, runController } from "../runtime/controller/controller.ts";
+import { type RecordFilter, recordChanges, watchAll } from "../runtime/controller/inputs.ts";
+import { blockingControllerProblems, createControllerProblems } from "../runtime/controller/problems.ts";
+import type { SiteController } from "../runtime/controller/site-controller.ts";
+import type { Stop } from "../store/store.ts";
+import { explain } from "../util/errors.ts";
 import { createUpdateSkipper } from "./skip.ts";
 import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
 

@@ -1,7 +1,7 @@
-import { standingLeftOff } from "../ledger.ts";
-import { listed, plural } from "../words.ts";
-import { lightsout } from "./command.ts";
-import type { Problem } from "./problem.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
+import { standingLeftOff } from "../state/ledger.ts";
+import { listed, plural } from "../util/text/words.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** Further machines get their commands once you have decided about these. */

@@ -1,6 +1,6 @@
-import { minuteMs } from "../duration.ts";
+import type { Problem } from "../problems/problem.ts";
+import { minuteMs } from "../util/duration.ts";
 import { adviceForLoss } from "./advice.ts";
-import type { Problem } from "./problem.ts";
 import { groupByPlace, isOff, isRecoveryReplaced, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /**

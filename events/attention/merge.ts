@@ -1,8 +1,8 @@
-import type { RunSummary } from "../runs.ts";
+import { traitsOf } from "../problems/kinds.ts";
+import { type Problem, severities } from "../problems/problem.ts";
+import type { RunSummary } from "../runs/runs.ts";
 import { withObstacles } from "./advice.ts";
 import { type Coverage, type Diagnoses, type MergedProblem, uncoveredProblems, withDiagnoses } from "./diagnosed.ts";
-import { traitsOf } from "./kinds.ts";
-import { type Problem, severities } from "./problem.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** Everything that is known at one moment. */

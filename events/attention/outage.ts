@@ -1,5 +1,5 @@
-import { traitsOf } from "./kinds.ts";
-import type { Problem } from "./problem.ts";
+import { traitsOf } from "../problems/kinds.ts";
+import type { Problem } from "../problems/problem.ts";
 import { isDown, mayLackPower, type SiteRecords } from "./site.ts";
 
 /** Returns a test for whether a problem is about machines that are down. A failed fan is not, even if its machine is down. */

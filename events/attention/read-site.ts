@@ -1,13 +1,13 @@
-import { healthOutline } from "../health-outline.ts";
-import type { Incident } from "../incidents.ts";
-import type { LedgerEntry } from "../ledger.ts";
-import type { Mirrored } from "../mirror.ts";
-import { latestPower, type PowerEvidence } from "../power-latest.ts";
-import { type PowerSeen, powerReadSince, powerRecord } from "../power-seen.ts";
-import { completeKey, type RunSummary } from "../runs.ts";
+import { healthOutline } from "../observed/health-outline.ts";
+import { type PowerSeen, powerReadSince, powerRecord } from "../observed/power.ts";
+import { latestPower, type PowerEvidence } from "../runs/power-latest.ts";
+import { completeKey, type RunSummary } from "../runs/runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import { activeSettings, settingsOf } from "../settings.ts";
-import { bucketCopy } from "../typed-records.ts";
+import type { Incident } from "../state/incidents.ts";
+import type { LedgerEntry } from "../state/ledger.ts";
+import { activeSettings, settingsOf } from "../state/settings.ts";
+import type { Mirrored } from "../store/mirror.ts";
+import { bucketCopy } from "../store/typed-records.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** A Node as the watch last reported it. */

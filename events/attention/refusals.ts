@@ -1,9 +1,9 @@
-import { shareReadings } from "../memoize.ts";
-import { endingText, outcomeOfRun } from "../outcome.ts";
-import type { RunSummary } from "../runs.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
+import { endingText, outcomeOfRun } from "../runs/outcome.ts";
+import type { RunSummary } from "../runs/runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import { lightsout } from "./command.ts";
-import type { Problem } from "./problem.ts";
+import { shareReadings } from "../util/memoize.ts";
 
 /** How many finished runs a worker reads when it starts. */
 const lookBack = 1000;

@@ -1,5 +1,5 @@
-import { lightsout } from "./command.ts";
-import type { Problem } from "./problem.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** Machines that were removed from the cluster, and are still in the inventory. */

@@ -1,7 +1,7 @@
-import { isAsleep, type LedgerEntry } from "../ledger.ts";
-import { listed, plural } from "../words.ts";
-import { lightsout } from "./command.ts";
-import type { Problem } from "./problem.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
+import { isAsleep, type LedgerEntry } from "../state/ledger.ts";
+import { listed, plural } from "../util/text/words.ts";
 import type { SiteRecords } from "./site.ts";
 
 /**

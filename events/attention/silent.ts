@@ -1,10 +1,10 @@
 import { reviveRequested } from "../catalogue/mod.ts";
-import { isRecovery } from "../incidents.ts";
-import { failedRevival } from "../ledger.ts";
-import type { PowerFailure } from "../power-failure.ts";
-import { builtinTypeOf } from "../shadowing.ts";
-import { lightsout } from "./command.ts";
-import type { Problem } from "./problem.ts";
+import { builtinTypeOf } from "../catalogue/shadowing.ts";
+import type { PowerFailure } from "../observed/power-failure.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
+import { isRecovery } from "../state/incidents.ts";
+import { failedRevival } from "../state/ledger.ts";
 import { groupByPlace, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 type Silent = PowerFailure & { readonly machine: string; readonly since: string };

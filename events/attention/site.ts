@@ -1,14 +1,14 @@
 import { nodeLost } from "../catalogue/node.ts";
-import type { Incident } from "../incidents.ts";
-import type { Obligation } from "../journal.ts";
-import { isAsleep, type LedgerEntry, standingCut } from "../ledger.ts";
-import type { PowerSeen } from "../power-seen.ts";
-import type { Restored } from "../restored.ts";
-import type { RunSummary } from "../runs.ts";
-import type { FunctionSpec } from "../runtime/function.ts";
-import { type Hold, holdsCovering } from "../settings.ts";
-import type { AttentionEntry, NewEntry } from "./list.ts";
-import type { Problem } from "./problem.ts";
+import type { PowerSeen } from "../observed/power.ts";
+import type { AttentionEntry, NewEntry } from "../problems/list.ts";
+import type { Problem } from "../problems/problem.ts";
+import type { FunctionSpec } from "../runs/function.ts";
+import type { Obligation } from "../runs/journal.ts";
+import type { RunSummary } from "../runs/runs.ts";
+import type { Incident } from "../state/incidents.ts";
+import { isAsleep, type LedgerEntry, standingCut } from "../state/ledger.ts";
+import { type Hold, holdsCovering } from "../state/settings.ts";
+import type { Restored } from "../store/restored.ts";
 
 /** Something that needs a person after it has lasted for a while. */
 export interface Found extends NewEntry {

@@ -1,7 +1,7 @@
-import { createSettling, type Input, storeChanges } from "../inputs.ts";
-import { isSameJson } from "../json.ts";
-import { workersOf } from "../leases.ts";
-import { activeSettings } from "../settings.ts";
+import { createSettling, type Input, storeChanges } from "../runtime/controller/inputs.ts";
+import { activeSettings } from "../state/settings.ts";
+import { workersOf } from "../store/leases.ts";
+import { isSameJson } from "../util/json.ts";
 import type { AttentionOptions } from "./update.ts";
 import { untilForgottenMs } from "./waits.ts";
 

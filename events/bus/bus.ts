@@ -1,5 +1,3 @@
-import type { Provenance } from "./chain.ts";
-import { jsonText } from "./deep-json.ts";
 import {
   type CloudEvent,
   type DataIssue,
@@ -8,14 +6,16 @@ import {
   type ParsedEvent,
   type RemoteEvent,
   stableId,
-} from "./define-event.ts";
-import { explain, LightsoutError } from "./errors.ts";
+} from "../catalogue/define-event.ts";
+import { builtinEvents, byName, definitionOf, isEventOf, ownerOf, shadowsBuiltin } from "../catalogue/shadowing.ts";
+import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "../store/store.ts";
+import { jsonText } from "../util/deep-json.ts";
+import { explain, LightsoutError } from "../util/errors.ts";
+import { isObject, type Json } from "../util/json.ts";
+import { nearest } from "../util/text/nearest.ts";
+import type { Provenance } from "./chain.ts";
 import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
-import { isObject, type Json } from "./json.ts";
-import { nearest } from "./nearest.ts";
 import { createSecrets, type SiteSecrets, unsealedEvent } from "./secrets.ts";
-import { builtinEvents, byName, definitionOf, isEventOf, ownerOf, shadowsBuiltin } from "./shadowing.ts";
-import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
 export interface StoredEvent<Data = unknown> {

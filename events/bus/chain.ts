@@ -1,5 +1,5 @@
 // Where an event comes from: whether a person ordered it, and which functions it has passed through.
-import type { CloudEvent } from "./define-event.ts";
+import type { CloudEvent } from "../catalogue/define-event.ts";
 
 /** The part of an envelope that says this. Only the runtime writes it. */
 export type Provenance = Pick<CloudEvent<unknown>, "lsapproved" | "lsauto" | "lschain" | "lschanged" | "lsdepth" | "lssince">;

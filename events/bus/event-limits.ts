@@ -1,8 +1,8 @@
 // The limits of an event's data, whichever way it arrives. A transport or a store may have lower ones.
 import type { z } from "zod";
-import { isDeeper } from "./deep-json.ts";
-import type { EventDefinition } from "./define-event.ts";
-import { LightsoutError, messageOf } from "./errors.ts";
+import type { EventDefinition } from "../catalogue/define-event.ts";
+import { isDeeper } from "../util/deep-json.ts";
+import { LightsoutError, messageOf } from "../util/errors.ts";
 
 /** Recursive readers overflow the stack not far beyond this. A lower limit would refuse events that earlier releases handled. */
 export const maxEventDepth = 2000;

@@ -1,5 +1,5 @@
 // A server's error often repeats only a part of a secret: the path of a webhook's URL, or one field of a JSON document.
-import { jsonOf } from "./json.ts";
+import { jsonOf } from "../util/json.ts";
 
 export type SecretPart = readonly [label: string, text: string];
 

@@ -1,9 +1,10 @@
 // The values under `secrets:` in lightsout.yaml. Whatever a site's function stores or shows has a placeholder in their place.
-import { jsonText } from "./deep-json.ts";
-import type { CloudEvent } from "./define-event.ts";
-import { TerminalError } from "./errors.ts";
-import { nearest } from "./nearest.ts";
-import { createReplacer } from "./replacer.ts";
+
+import type { CloudEvent } from "../catalogue/define-event.ts";
+import { jsonText } from "../util/deep-json.ts";
+import { TerminalError } from "../util/errors.ts";
+import { nearest } from "../util/text/nearest.ts";
+import { createReplacer } from "../util/text/replacer.ts";
 import { partsOf } from "./secret-parts.ts";
 
 /** The values under `secrets:` in `lightsout.yaml`. */

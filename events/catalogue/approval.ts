@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 
 /** A run requests approval of its plan. The decision must name the run, the step, the nonce and the digest of exactly this plan. */
 export const approvalRequested = defineEvent("approval-requested", {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, reason } from "./fields.ts";
 
 /** An operator accepts a machine's current devices as its baseline. */

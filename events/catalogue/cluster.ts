@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, reason } from "./fields.ts";
 
 /** Create a cluster from machines that are off: install them, start etcd once, and wait until every Node is Ready. */

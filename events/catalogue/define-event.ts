@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { type Channel, channel } from "node:diagnostics_channel";
 import type { z } from "zod";
-import type { Json } from "./json.ts";
+import type { Json } from "../util/json.ts";
 
 /**
  * Who may publish an event: `external` = any program that can reach Lightsout (NATS, alerts, webhooks), `operator` = an authenticated person, `internal`

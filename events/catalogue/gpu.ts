@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
 
 /** Another program reports a GPU fault. Lightsout verifies the report on the machine before it acts. */

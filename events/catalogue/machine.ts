@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, machineOrder } from "./fields.ts";
 
 /** Wipe a machine and reinstall it as declared. */

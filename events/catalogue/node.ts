@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
 import { awakeFor } from "./scale.ts";
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { confirm, machine, reason } from "./fields.ts";
 
 /** Release only what was set before this moment. For a release that may arrive late, such as from a button that was shown yesterday. */

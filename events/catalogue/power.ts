@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, machineOrder } from "./fields.ts";
 
 const stopOrder = machineOrder.extend({

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
-import { repairLevels } from "../repair-levels.ts";
+import { defineEvent } from "./define-event.ts";
 import { confirm, machine, reason } from "./fields.ts";
+import { repairLevels } from "./repair-levels.ts";
 
 /** A machine is unhealthy, and `repair` allows a level that was not tried for this cause yet. */
 export const repairDue = defineEvent("repair-due", {

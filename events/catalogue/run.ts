@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 
 const about = z.object({ run: z.string(), function: z.string(), machine: z.string().optional() });
 

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
-import { type Duration, durationPattern, isDuration, milliseconds } from "../duration.ts";
+import { type Duration, durationPattern, isDuration, milliseconds } from "../util/duration.ts";
+import { defineEvent } from "./define-event.ts";
 import { machine, reason } from "./fields.ts";
 
 /** How long a machine stays awake after a wake. */

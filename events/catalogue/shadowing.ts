@@ -3,9 +3,9 @@
  * alone means the site's, as it did before that release, and each stored event says in `lsowner` which of the two it is.
  */
 
-import * as catalogue from "./catalogue/mod.ts";
+import { LightsoutError } from "../util/errors.ts";
 import type { CloudEvent, EventDefinition } from "./define-event.ts";
-import { LightsoutError } from "./errors.ts";
+import * as catalogue from "./mod.ts";
 
 /** All built-in events. Users' own functions may add more when the runtime is created. */
 export const builtinEvents: readonly EventDefinition[] = Object.values(catalogue) as unknown as readonly EventDefinition[];

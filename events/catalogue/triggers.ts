@@ -1,8 +1,8 @@
 // The usual triggers of a site's own functions. Each is an ordinary event, so `lightsout emit` can send it too.
 import { z } from "zod";
-import { machine, reason } from "./catalogue/fields.ts";
+import { type Duration, isDuration, milliseconds } from "../util/duration.ts";
 import { type ChatCommand, declaredBy, defineEvent, type EventDefinition } from "./define-event.ts";
-import { type Duration, isDuration, milliseconds } from "./duration.ts";
+import { machine, reason } from "./fields.ts";
 
 const machineData = z.strictObject({ machine, reason });
 const machineKey = (data: { machine: string }): string => data.machine;

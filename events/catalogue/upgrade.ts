@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { defineEvent } from "../define-event.ts";
+import { defineEvent } from "./define-event.ts";
 import { confirm, machine, reason } from "./fields.ts";
 
 /** Begin during quiet hours too. */

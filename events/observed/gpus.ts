@@ -1,7 +1,7 @@
-import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gpu.ts";
-import { isSameJson } from "./json.ts";
-import type { EventStore } from "./store.ts";
-import { machineRecord } from "./typed-records.ts";
+import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "../catalogue/gpu.ts";
+import type { EventStore } from "../store/store.ts";
+import { machineRecord } from "../store/typed-records.ts";
+import { isSameJson } from "../util/json.ts";
 
 /** One GPU. The store keeps its identity, because a GPU that has failed no longer reports it. */
 export interface Gpu {

@@ -1,4 +1,4 @@
-import { machineRecord } from "./typed-records.ts";
+import { machineRecord } from "../store/typed-records.ts";
 
 /** The kinds of parts whose health a BMC reports. */
 export const partKinds = ["supply", "fan", "memory", "drive"] as const;

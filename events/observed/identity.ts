@@ -4,7 +4,7 @@
  */
 
 import { isIP } from "node:net";
-import { memoize } from "./memoize.ts";
+import { memoize } from "../util/memoize.ts";
 
 const placeholderUuids = [
   // AMI Aptio's example value, found on many boards of several makers.

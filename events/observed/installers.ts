@@ -1,4 +1,4 @@
-import { memoize } from "./memoize.ts";
+import { memoize } from "../util/memoize.ts";
 
 /** The public Image Factory. */
 export const publicFactory = "factory.talos.dev";

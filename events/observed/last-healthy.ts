@@ -1,7 +1,7 @@
-import type { Clock } from "./clock.ts";
-import { minuteMs } from "./duration.ts";
-import type { EventStore } from "./store.ts";
-import { machineRecord, singleRecord } from "./typed-records.ts";
+import type { EventStore } from "../store/store.ts";
+import { machineRecord, singleRecord } from "../store/typed-records.ts";
+import type { Clock } from "../util/clock.ts";
+import { minuteMs } from "../util/duration.ts";
 
 /** A period in which the machines were watched, without a gap of more than 15 minutes. */
 export interface Watch {

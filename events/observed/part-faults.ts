@@ -1,8 +1,9 @@
 // Which faults of a machine's parts last, from one reading of its BMC to the next.
-import { hourMs } from "./duration.ts";
-import type { Hardware, PartFault, PartKind } from "./hardware-seen.ts";
-import type { BmcAlert } from "./power-seen.ts";
-import { machineRecord } from "./typed-records.ts";
+
+import { machineRecord } from "../store/typed-records.ts";
+import { hourMs } from "../util/duration.ts";
+import type { Hardware, PartFault, PartKind } from "./hardware.ts";
+import type { BmcAlert } from "./power.ts";
 
 /** A fault that the BMC has reported, and that has not ended. Times are wall clock milliseconds. */
 export interface TrackedFault extends PartFault {

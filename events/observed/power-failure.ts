@@ -1,4 +1,4 @@
-import { explain, LightsoutError } from "./errors.ts";
+import { explain, LightsoutError } from "../util/errors.ts";
 
 /** Why a BMC or an outlet cannot be read. */
 export interface PowerFailure {

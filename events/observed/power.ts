@@ -1,6 +1,6 @@
+import { type EventStore, encodeToken } from "../store/store.ts";
+import { machineRecord, singleRecord } from "../store/typed-records.ts";
 import type { PowerFailure } from "./power-failure.ts";
-import { type EventStore, encodeToken } from "./store.ts";
-import { machineRecord, singleRecord } from "./typed-records.ts";
 
 /** The identity that the BMC reports, including placeholders. The identity guard evaluates them. */
 export interface BmcIdentity {

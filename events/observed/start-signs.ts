@@ -1,6 +1,6 @@
 // Signs that a lost machine has started again. They can only delay a power cut: without a record, the ordinary grace period applies.
-import { isSameJson } from "./json.ts";
-import { type Dated, elapsedBetween, minJumpMs } from "./uptime.ts";
+import { isSameJson } from "../util/json.ts";
+import { type Dated, elapsedBetween, minJumpMs } from "../util/uptime.ts";
 
 /** What was read of a lost machine. A value that was not read is absent. */
 export interface LifeMark {

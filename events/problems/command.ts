@@ -1,5 +1,5 @@
 // Commands that a person can run, as data. Only `commandText` turns one into text, so all quoting is here.
-import { shellWord } from "../shell-word.ts";
+import { shellWord } from "../util/text/shell-word.ts";
 
 /** The subcommands of `lightsout` that problems offer. */
 // biome-ignore format: one line for each word would fill a screen

@@ -1,7 +1,7 @@
-import type { Clock } from "../clock.ts";
-import { isSameJson } from "../json.ts";
-import { createRecords } from "../records.ts";
-import { type EventStore, encodeToken } from "../store.ts";
+import { createRecords } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import type { Clock } from "../util/clock.ts";
+import { isSameJson } from "../util/json.ts";
 import type { Action } from "./command.ts";
 import { type Problem, severities } from "./problem.ts";
 

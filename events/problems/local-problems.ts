@@ -1,9 +1,9 @@
-import { traitsOf } from "./attention/kinds.ts";
-import { type Attention, type AttentionEntry, byImportance } from "./attention/list.ts";
-import { type Problem, problemId } from "./attention/problem.ts";
-import { renderProblem } from "./attention/render.ts";
-import type { Clock } from "./clock.ts";
-import { withinOr } from "./time-limits.ts";
+import type { Clock } from "../util/clock.ts";
+import { withinOr } from "../util/time-limits.ts";
+import { traitsOf } from "./kinds.ts";
+import { type Attention, type AttentionEntry, byImportance } from "./list.ts";
+import { type Problem, problemId } from "./problem.ts";
+import { renderProblem } from "./render.ts";
 
 /** A problem of Lightsout itself, which this process knows without its store. */
 export interface LocalProblem extends Omit<Problem, "afterMs"> {

@@ -1,5 +1,5 @@
-import type { Json } from "./json.ts";
-import { type EventStore, encodeToken } from "./store.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import type { Json } from "../util/json.ts";
 
 /** The exclusive right of one run to actuate one machine, across all functions and workers. */
 export interface Claim {

@@ -1,6 +1,7 @@
 // Mistakes in a site's function that do not stop it. Node runs these files without checking their types.
-import type { FunctionSpec, FunctionWarning } from "./runtime/function.ts";
-import { singleRecord } from "./typed-records.ts";
+
+import { singleRecord } from "../store/typed-records.ts";
+import type { FunctionSpec, FunctionWarning } from "./function.ts";
 
 /** A warning that was found while a run executed. */
 interface RunWarning extends FunctionWarning {

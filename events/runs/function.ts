@@ -1,12 +1,12 @@
-import type { EventDefinition, Intent, StoredCloudEvent } from "../define-event.ts";
-import type { Duration } from "../duration.ts";
-import type { PastAct } from "../interruptions.ts";
-import type { Entry, Obligation, Verdict } from "../journal.ts";
-import type { Json } from "../json.ts";
-import type { Rate } from "../reservations.ts";
-import type { StepTitles } from "../step-titles.ts";
+import type { EventDefinition, Intent, StoredCloudEvent } from "../catalogue/define-event.ts";
+import type { Duration } from "../util/duration.ts";
+import type { Json } from "../util/json.ts";
+import type { PastAct } from "./interruptions.ts";
+import type { Entry, Obligation, Verdict } from "./journal.ts";
 import type { ActVerb } from "./permit.ts";
+import type { Rate } from "./reservations.ts";
 import type { Observation, Step } from "./step.ts";
+import type { StepTitles } from "./step-titles.ts";
 
 export type * from "./step.ts";
 

@@ -1,7 +1,7 @@
+import type { Restored } from "../store/restored.ts";
 import type { Entry, Fact, InterruptionCause, Obligation } from "./journal.ts";
 import { inheritedMarks, openObligations } from "./journal-queries.ts";
-import type { Restored } from "./restored.ts";
-import type { ActVerb } from "./runtime/permit.ts";
+import type { ActVerb } from "./permit.ts";
 
 // A journal is replayed only by the revision that wrote it. Any other worker writes `interrupted`, makes the machine safe, and then ends
 // the run, parks it, or writes `restarted` and calls the function as if for the first time. The run keeps its id, and with it its claim,

@@ -1,5 +1,5 @@
 import type { Entry, Fact, Obligation } from "./journal.ts";
-import { type ActVerb, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
+import { type ActVerb, cutsPower, reboots, switchesOff, switchesOn } from "./permit.ts";
 
 type Intended = Extract<Entry, { is: "intent" }>;
 

@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
+import { type CloudEvent, stableId } from "../catalogue/define-event.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import type { Clock } from "../util/clock.ts";
+import { jsonText } from "../util/deep-json.ts";
+import { explain, LightsoutError, TerminalError } from "../util/errors.ts";
+import type { Json } from "../util/json.ts";
+import { type Uptime, uptimeOf } from "../util/uptime.ts";
 import type { ActCode } from "./act-code.ts";
-import type { Clock } from "./clock.ts";
-import { jsonText } from "./deep-json.ts";
-import { type CloudEvent, stableId } from "./define-event.ts";
-import { explain, LightsoutError, TerminalError } from "./errors.ts";
-import type { Json } from "./json.ts";
-import type { ActVerb } from "./runtime/permit.ts";
-import { type EventStore, encodeToken } from "./store.ts";
-import { type Uptime, uptimeOf } from "./uptime.ts";
+import type { ActVerb } from "./permit.ts";
 
 /** The id of the run that a function starts for an event. */
 export const runIdOf = (site: string, functionId: string, source: string, id: string): string => stableId(site, functionId, source, id);

@@ -1,4 +1,4 @@
-import { GateClosedError, LightsoutError } from "../errors.ts";
+import { GateClosedError, LightsoutError } from "../util/errors.ts";
 
 /**
  * What can be done to a machine. `power-off` is the graceful request, `force-off` cuts the power. `mains-off` and `mains-on` switch one of

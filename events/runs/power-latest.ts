@@ -1,7 +1,7 @@
+import type { PowerSeen } from "../observed/power.ts";
 import type { Entry } from "./journal.ts";
 import { lastAct, outcomeOf } from "./journal-queries.ts";
-import type { PowerSeen } from "./power-seen.ts";
-import type { ActVerb } from "./runtime/permit.ts";
+import type { ActVerb } from "./permit.ts";
 
 /** What a run has seen of a machine's power after it switched it. `at` is ISO 8601. */
 export interface Switched {

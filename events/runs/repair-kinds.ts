@@ -1,8 +1,8 @@
-import { repairDue, repairRequested } from "./catalogue/repair.ts";
-import { checkRequested } from "./catalogue/upgrade.ts";
-import type { CloudEvent } from "./define-event.ts";
-import { isGpuRepair } from "./gpus.ts";
-import { builtinTypeOf } from "./shadowing.ts";
+import type { CloudEvent } from "../catalogue/define-event.ts";
+import { repairDue, repairRequested } from "../catalogue/repair.ts";
+import { builtinTypeOf } from "../catalogue/shadowing.ts";
+import { checkRequested } from "../catalogue/upgrade.ts";
+import { isGpuRepair } from "../observed/gpus.ts";
 
 /** Whether a run for this event repairs a sick machine, by itself or on a person's order. */
 export const isSickRepair = (type: string): boolean => type === repairDue.type || type === repairRequested.type;

@@ -1,7 +1,7 @@
-import { type Duration, milliseconds } from "./duration.ts";
-import { createRecords } from "./records.ts";
+import { createRecords } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import { type Duration, milliseconds } from "../util/duration.ts";
 import type { Runs } from "./runs.ts";
-import { type EventStore, encodeToken } from "./store.ts";
 
 /** Dated uses of budgets by runs. Each run counts once. */
 export interface Reservations {

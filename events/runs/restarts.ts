@@ -1,8 +1,8 @@
 // Which runs restart a machine without a person's order, and what they say if the restart was not needed.
-import { functionsIn } from "./chain.ts";
-import { hourMs, minuteMs } from "./duration.ts";
-import type { ActIntent, FunctionSpec } from "./runtime/function.ts";
-import { reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
+import { functionsIn } from "../bus/chain.ts";
+import { hourMs, minuteMs } from "../util/duration.ts";
+import type { ActIntent, FunctionSpec } from "./function.ts";
+import { reboots, switchesOff, switchesOn } from "./permit.ts";
 
 /** Whether the function can take its machine down and start it again. */
 export const restartsMachine = ({ acts, aim }: FunctionSpec): boolean =>

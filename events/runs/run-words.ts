@@ -1,7 +1,7 @@
 // Words for runs and their actions in messages. Nothing decides by them.
 
+import type { ActVerb } from "./permit.ts";
 import type { RunSummary } from "./runs.ts";
-import type { ActVerb } from "./runtime/permit.ts";
 
 /** A run's function with its key, such as `drill for w-01`. A run without a key of its own often has its function's id as the key. */
 export const runText = ({ function: name, key }: Pick<RunSummary, "function" | "key">, link: "for" | "of" = "for"): string =>

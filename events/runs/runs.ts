@@ -1,12 +1,12 @@
-import type { CloudEvent, EventDefinition } from "./define-event.ts";
-import { LightsoutError } from "./errors.ts";
+import type { CloudEvent, EventDefinition } from "../catalogue/define-event.ts";
+import { shadowsBuiltin } from "../catalogue/shadowing.ts";
+import { createRecords, followBucket } from "../store/records.ts";
+import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "../store/store.ts";
+import { LightsoutError } from "../util/errors.ts";
+import type { Json } from "../util/json.ts";
 import type { Obligation } from "./journal.ts";
-import type { Json } from "./json.ts";
 import { outcomeOfRun, type RunOutcome } from "./outcome.ts";
 import type { Switched } from "./power-latest.ts";
-import { createRecords, followBucket } from "./records.ts";
-import { shadowsBuiltin } from "./shadowing.ts";
-import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 
 /** A run as lists show it. It is derived from the run's journal, so it may lag behind and can be rebuilt. */
 export interface RunSummary {

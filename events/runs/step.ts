@@ -1,9 +1,9 @@
-import type { ActCode } from "../act-code.ts";
-import type { EventDefinition } from "../define-event.ts";
-import type { Duration } from "../duration.ts";
-import type { RefusedError } from "../errors.ts";
-import type { Obligation, OutcomeCode } from "../journal.ts";
-import type { Json, StepResult } from "../json.ts";
+import type { EventDefinition } from "../catalogue/define-event.ts";
+import type { Duration } from "../util/duration.ts";
+import type { RefusedError } from "../util/errors.ts";
+import type { Json, StepResult } from "../util/json.ts";
+import type { ActCode } from "./act-code.ts";
+import type { Obligation, OutcomeCode } from "./journal.ts";
 import type { ActVerb, Permit } from "./permit.ts";
 
 /** The result of an observation. An unchanged fingerprint, a transitional state and an error all count as `cannot-tell`. */

@@ -1,16 +1,16 @@
 // Faults that people have decided to live with. An acceptance covers the faults that were listed when it was given, and ends with them.
 
-import { personText } from "../person-text.ts";
-import { createRecords } from "../records.ts";
-import type { RuntimeContext } from "../runtime/context.ts";
-import { type EventStore, encodeToken } from "../store.ts";
-import { machineRecord } from "../typed-records.ts";
-import { listed } from "../words.ts";
-import { lightsout } from "./command.ts";
-import { kindOfEntry } from "./entry.ts";
-import type { ProblemKind } from "./kinds.ts";
-import type { StoredEntry } from "./list.ts";
-import { type FaultGroup, type Problem, problemId } from "./problem.ts";
+import { lightsout } from "../problems/command.ts";
+import { kindOfEntry } from "../problems/entry.ts";
+import type { ProblemKind } from "../problems/kinds.ts";
+import type { StoredEntry } from "../problems/list.ts";
+import { type FaultGroup, type Problem, problemId } from "../problems/problem.ts";
+import { createRecords } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import { machineRecord } from "../store/typed-records.ts";
+import { personText } from "../util/text/person-text.ts";
+import { listed } from "../util/text/words.ts";
+import type { RuntimeContext } from "./context.ts";
 
 /** The smallest thing that can be accepted. */
 export interface Fault {

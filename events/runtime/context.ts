@@ -1,15 +1,15 @@
-import type { Bus } from "../bus.ts";
-import type { Clock, SharedTimer } from "../clock.ts";
-import type { Lane, StoredCloudEvent } from "../define-event.ts";
-import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
-import type { Entry, Fact, Journal } from "../journal.ts";
-import type { LocalProblems } from "../local-problems.ts";
-import type { RunOutcome } from "../outcome.ts";
-import type { Restored } from "../restored.ts";
-import type { SiteSecrets } from "../secrets.ts";
-import type { EventStore } from "../store.ts";
+import type { Bus } from "../bus/bus.ts";
+import type { SiteSecrets } from "../bus/secrets.ts";
+import type { Lane, StoredCloudEvent } from "../catalogue/define-event.ts";
+import type { LocalProblems } from "../problems/local-problems.ts";
+import type { Approvals, FunctionSpec, Guard, Precedence } from "../runs/function.ts";
+import type { Entry, Fact, Journal } from "../runs/journal.ts";
+import type { RunOutcome } from "../runs/outcome.ts";
+import type { FleetPicture, FleetRecords } from "../state/fleet-picture.ts";
+import type { Restored } from "../store/restored.ts";
+import type { EventStore } from "../store/store.ts";
+import type { Clock, SharedTimer } from "../util/clock.ts";
 import type { Control } from "./control.ts";
-import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
 import type { Notify } from "./function-step.ts";
 import type { MakeSafe } from "./interruption.ts";
 

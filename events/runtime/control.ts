@@ -1,5 +1,5 @@
-import type { Clock } from "../clock.ts";
-import type { OutcomeCode, RunStatus } from "../journal.ts";
+import type { OutcomeCode, RunStatus } from "../runs/journal.ts";
+import type { Clock } from "../util/clock.ts";
 
 /** Thrown by steps to end a run before its handler has returned. If the handler catches it, the next step throws it again. */
 export class RunEnd extends Error {

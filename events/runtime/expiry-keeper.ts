@@ -1,10 +1,10 @@
-import type { Clock } from "./clock.ts";
-import { permissionEnd, remainingMs, restrictionEnd, startTimer, type Timed } from "./expiry.ts";
-import { createRecords } from "./records.ts";
-import type { BaseContext } from "./runtime/context.ts";
-import { type Attestation, type Hold, holdsOnAllKey } from "./settings.ts";
-import type { Bucket } from "./store.ts";
-import { uptimeOf } from "./uptime.ts";
+import { permissionEnd, remainingMs, restrictionEnd, startTimer, type Timed } from "../state/expiry.ts";
+import { type Attestation, type Hold, holdsOnAllKey } from "../state/settings.ts";
+import { createRecords } from "../store/records.ts";
+import type { Bucket } from "../store/store.ts";
+import type { Clock } from "../util/clock.ts";
+import { uptimeOf } from "../util/uptime.ts";
+import type { BaseContext } from "./context.ts";
 
 /** How much of a countdown a reboot of the host can lose. Holds may be many, and last for weeks. */
 const saveEveryMs = { restriction: 5 * 60_000, permission: 60_000 };

@@ -1,5 +1,5 @@
-import type { Duration } from "../duration.ts";
-import type { Step } from "./step.ts";
+import type { Step } from "../runs/step.ts";
+import type { Duration } from "../util/duration.ts";
 
 /** The options of every step that starts a built-in function for a machine, and all that `step.powerOn` has. */
 export interface RequestOptions {

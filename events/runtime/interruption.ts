@@ -1,7 +1,7 @@
-import type { PastAct } from "../interruptions.ts";
-import type { Entry } from "../journal.ts";
-import type { RunSummary } from "../runs.ts";
-import type { FunctionSpec, InterruptedRun, Observation, Sequel } from "./function.ts";
+import type { FunctionSpec, InterruptedRun, Observation, Sequel } from "../runs/function.ts";
+import type { PastAct } from "../runs/interruptions.ts";
+import type { Entry } from "../runs/journal.ts";
+import type { RunSummary } from "../runs/runs.ts";
 
 /** An interrupted run, with all ports of its worker. */
 export interface Interrupted extends InterruptedRun {

@@ -1,6 +1,7 @@
 // Every approval request of built-in code must say when it is no longer needed. A site's function may leave that out.
-import { isObject } from "../json.ts";
-import type { Approval, Step } from "./step.ts";
+
+import type { Approval, Step } from "../runs/step.ts";
+import { isObject } from "../util/json.ts";
 
 /** The test that withdraws an approval request. */
 export type Needless = NonNullable<Approval["needless"]>;

@@ -1,12 +1,12 @@
 // Passes the requester and the cause of a run on to the events that the run emits.
-import type { EventAbout } from "../bus.ts";
-import { extendChain, functionsIn, orderedBy } from "../chain.ts";
-import type { StoredCloudEvent } from "../define-event.ts";
-import { type Entry, runIdOf, runOfSource } from "../journal.ts";
-import { builtinEvents } from "../shadowing.ts";
-import { elapsedSince } from "../uptime.ts";
+import type { EventAbout } from "../bus/bus.ts";
+import { extendChain, functionsIn, orderedBy } from "../bus/chain.ts";
+import type { StoredCloudEvent } from "../catalogue/define-event.ts";
+import { builtinEvents } from "../catalogue/shadowing.ts";
+import type { FunctionSpec } from "../runs/function.ts";
+import { type Entry, runIdOf, runOfSource } from "../runs/journal.ts";
+import { elapsedSince } from "../util/uptime.ts";
 import type { BaseContext, RunContext } from "./context.ts";
-import type { FunctionSpec } from "./function.ts";
 
 /** A run that has lasted this long resets the depth of its chain, so a periodic function never reaches the limit. */
 const slowRunMs = 60_000;

@@ -1,4 +1,4 @@
-import { acceptFaults, withdrawAcceptance } from "../attention/acceptances.ts";
+import type { EventDefinition } from "../catalogue/define-event.ts";
 import { recoveryRequested } from "../catalogue/node.ts";
 import {
   acceptanceWithdrawn,
@@ -16,13 +16,13 @@ import {
   trustChanged,
 } from "../catalogue/operator.ts";
 import { powerCycle } from "../catalogue/power.ts";
-import type { EventDefinition } from "../define-event.ts";
-import { setDesired } from "../ledger.ts";
-import { setPause } from "../pauses.ts";
-import { type Watts, wattsKey } from "../power-seen.ts";
-import { createRecords } from "../records.ts";
-import { frozenByLightsout, type Hold, holdEnd, replaceBoard } from "../settings.ts";
-import { builtinTypeOf } from "../shadowing.ts";
+import { builtinTypeOf } from "../catalogue/shadowing.ts";
+import { type Watts, wattsKey } from "../observed/power.ts";
+import { setDesired } from "../state/ledger.ts";
+import { setPause } from "../state/pauses.ts";
+import { frozenByLightsout, type Hold, holdEnd, replaceBoard } from "../state/settings.ts";
+import { createRecords } from "../store/records.ts";
+import { acceptFaults, withdrawAcceptance } from "./acceptances.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { milliseconds } from "./duration.ts";
+import { milliseconds } from "../util/duration.ts";
 
 /** Why a wake cannot be ordered `now` for the time `at`. A minute is allowed for the order's way. */
 export function whyNotAt(at: string, now: number): string | undefined {

@@ -1,6 +1,6 @@
-import type { Clock } from "./clock.ts";
-import { maxClockSkewMs } from "./runs.ts";
-import { minJumpMs, uptimeOf } from "./uptime.ts";
+import { maxClockSkewMs } from "../runs/runs.ts";
+import type { Clock } from "../util/clock.ts";
+import { minJumpMs, uptimeOf } from "../util/uptime.ts";
 
 /**
  * A countdown that is stored beside an expiry date, because the wall clock may jump. A restriction, such as a hold, lasts until both have

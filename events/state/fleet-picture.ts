@@ -1,12 +1,12 @@
-import { type Attention, createAttention } from "./attention/list.ts";
-import { type Claims, createClaims } from "./claims.ts";
-import type { Clock } from "./clock.ts";
+import { type Attention, createAttention } from "../problems/list.ts";
+import { type Claims, createClaims } from "../runs/claims.ts";
+import { createReservations, type Reservations } from "../runs/reservations.ts";
+import { createMirror, type Mirrored } from "../store/mirror.ts";
+import type { Bucket, EventStore, KvEntry, Stop } from "../store/store.ts";
+import type { Clock } from "../util/clock.ts";
 import { createIncidents, type Incidents } from "./incidents.ts";
 import { createLedger, type Ledger } from "./ledger.ts";
-import { createMirror, type Mirrored } from "./mirror.ts";
-import { createReservations, type Reservations } from "./reservations.ts";
 import { createSettings, type Settings } from "./settings.ts";
-import type { Bucket, EventStore, KvEntry, Stop } from "./store.ts";
 
 /** What the store holds about machines, by subject. */
 export interface FleetRecords {

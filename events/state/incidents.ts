@@ -1,9 +1,9 @@
-import { controlPlaneLost } from "./catalogue/cluster.ts";
-import { nodeLost, recoveryRequested } from "./catalogue/node.ts";
-import { stableId } from "./define-event.ts";
-import type { RunStatus } from "./journal.ts";
-import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken } from "./store.ts";
+import { controlPlaneLost } from "../catalogue/cluster.ts";
+import { stableId } from "../catalogue/define-event.ts";
+import { nodeLost, recoveryRequested } from "../catalogue/node.ts";
+import type { RunStatus } from "../runs/journal.ts";
+import { createRecords } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
 
 /** A lost machine, from the time when it leaves Ready until its return is proven. */
 export interface Incident {

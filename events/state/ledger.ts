@@ -1,12 +1,12 @@
-import type { Obligation, RunStatus } from "./journal.ts";
-import { type Life, type LifeReading, nextLife } from "./life.ts";
-import type { Switched } from "./power-latest.ts";
-import type { PowerSeen } from "./power-seen.ts";
-import { createRecords, type Records } from "./records.ts";
-import type { Answered } from "./restarts.ts";
-import type { ActVerb } from "./runtime/permit.ts";
-import { type EventStore, encodeToken } from "./store.ts";
-import type { Dated } from "./uptime.ts";
+import type { PowerSeen } from "../observed/power.ts";
+import { type Life, type LifeReading, nextLife } from "../observed/start-signs.ts";
+import type { Obligation, RunStatus } from "../runs/journal.ts";
+import type { ActVerb } from "../runs/permit.ts";
+import type { Switched } from "../runs/power-latest.ts";
+import type { Answered } from "../runs/restarts.ts";
+import { createRecords, type Records } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
+import type { Dated } from "../util/uptime.ts";
 
 /** A machine's desired power, and what earlier runs have left on the machine. */
 export interface LedgerEntry extends DesiredPower {

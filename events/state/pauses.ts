@@ -1,6 +1,6 @@
+import { createRecords } from "../store/records.ts";
+import { type EventStore, encodeToken } from "../store/store.ts";
 import type { FleetPicture } from "./fleet-picture.ts";
-import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken } from "./store.ts";
 
 /** The last time that a function was paused or resumed. */
 export interface PauseSetting {

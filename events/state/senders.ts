@@ -1,9 +1,9 @@
 // Who has decided on a run, and how that paces its restarts. Who may override a guard is another question, which `orderedBy` answers.
-import { functionsIn } from "./chain.ts";
+import { functionsIn } from "../bus/chain.ts";
+import { isBuiltinThat } from "../catalogue/shadowing.ts";
+import type { ActIntent, FunctionSpec } from "../runs/function.ts";
+import { isAdded, siteEmitter } from "../runs/restarts.ts";
 import { isRecovery } from "./incidents.ts";
-import { isAdded, siteEmitter } from "./restarts.ts";
-import type { ActIntent, FunctionSpec } from "./runtime/function.ts";
-import { isBuiltinThat } from "./shadowing.ts";
 
 type Run = Pick<ActIntent, "event" | "function">;
 

@@ -1,8 +1,8 @@
-import type { Clock } from "./clock.ts";
+import { createRecords } from "../store/records.ts";
+import { decodeToken, type EventStore, encodeToken } from "../store/store.ts";
+import type { Clock } from "../util/clock.ts";
+import { isSameJson } from "../util/json.ts";
 import { permissionEnd, restrictionEnd, startTimer, type Timed } from "./expiry.ts";
-import { isSameJson } from "./json.ts";
-import { createRecords } from "./records.ts";
-import { decodeToken, type EventStore, encodeToken } from "./store.ts";
 
 export type HoldScope = "machine" | "pool" | "rack" | "all";
 export type Trust = "observe" | "ask" | "auto";

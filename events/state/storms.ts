@@ -1,6 +1,6 @@
-import { isSameJson } from "./json.ts";
-import { createRecords } from "./records.ts";
-import type { EventStore } from "./store.ts";
+import { createRecords } from "../store/records.ts";
+import type { EventStore } from "../store/store.ts";
+import { isSameJson } from "../util/json.ts";
 
 /** Too many machines of a group are lost at once, or were until recently. */
 export interface Storm {

@@ -1,4 +1,4 @@
-import { LightsoutError } from "./errors.ts";
+import { LightsoutError } from "../util/errors.ts";
 
 /**
  * The format of what this version writes, in either kind of store and in backups. Raise it whenever an older version would misread a

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../util/clock.ts";
 import { createRecords } from "./records.ts";
 import type { EventStore } from "./store.ts";
 

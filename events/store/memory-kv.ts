@@ -1,4 +1,4 @@
-import { isPlain, type Json } from "./json.ts";
+import { isPlain, type Json } from "../util/json.ts";
 import type { Bucket, Kv, KvEntry } from "./store.ts";
 import { checkName } from "./store.ts";
 

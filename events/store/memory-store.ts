@@ -1,7 +1,7 @@
-import type { Clock } from "./clock.ts";
-import { systemClock } from "./clock.ts";
-import { LightsoutError } from "./errors.ts";
-import { coalesced } from "./loops.ts";
+import type { Clock } from "../util/clock.ts";
+import { systemClock } from "../util/clock.ts";
+import { LightsoutError } from "../util/errors.ts";
+import { coalesced } from "../util/loops.ts";
 import { type MemoryBucket, memoryKv, written } from "./memory-kv.ts";
 import type { Appended, Bucket, EventStore, Log, LogRecord, Stop, Stream, Subject } from "./store.ts";
 import { checkName, matches } from "./store.ts";

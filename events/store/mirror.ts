@@ -1,4 +1,4 @@
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../util/clock.ts";
 import type { Bucket, EventStore, KvEntry, Stop } from "./store.ts";
 
 /** An in-memory copy of one bucket, for code that reads the whole bucket again and again. Only what has changed is read from the store. */

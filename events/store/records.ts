@@ -1,6 +1,6 @@
-import { LightsoutError } from "./errors.ts";
-import type { Json } from "./json.ts";
-import { shareReadings } from "./memoize.ts";
+import { LightsoutError } from "../util/errors.ts";
+import type { Json } from "../util/json.ts";
+import { shareReadings } from "../util/memoize.ts";
 import type { Bucket, Kv, KvEntry } from "./store.ts";
 
 /** A typed bucket of records changed by compare-and-set. */

@@ -1,6 +1,6 @@
 import { createHmac, createSecretKey, type KeyObject, scryptSync, timingSafeEqual } from "node:crypto";
-import { LightsoutError } from "./errors.ts";
-import type { Json } from "./json.ts";
+import { LightsoutError } from "../util/errors.ts";
+import type { Json } from "../util/json.ts";
 import type { EventStore, Signer } from "./store.ts";
 
 /** @param secrets the first one signs. Signatures of all of them are accepted, so that a secret can be changed */

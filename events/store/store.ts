@@ -1,6 +1,6 @@
-import { LightsoutError } from "./errors.ts";
-import type { Json } from "./json.ts";
-import { memoize } from "./memoize.ts";
+import { LightsoutError } from "../util/errors.ts";
+import type { Json } from "../util/json.ts";
+import { memoize } from "../util/memoize.ts";
 
 /** Distinguishes what a site's workers wrote from what other programs wrote, by keys that only the workers have. */
 export interface Signer {

@@ -1,5 +1,5 @@
 // Defines the bucket, the key and the type of a stored record in one place. Lightsout wrote the values, so their shape is trusted.
-import type { Json } from "./json.ts";
+import type { Json } from "../util/json.ts";
 import type { Mirrored } from "./mirror.ts";
 import { createRecords } from "./records.ts";
 import { type Bucket, decodeToken, type EventStore, encodeToken } from "./store.ts";

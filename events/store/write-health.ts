@@ -1,5 +1,5 @@
-import type { Clock } from "./clock.ts";
-import { explain, LightsoutError } from "./errors.ts";
+import type { Clock } from "../util/clock.ts";
+import { explain, LightsoutError } from "../util/errors.ts";
 import type { EventStore } from "./store.ts";
 
 /** Writes to one stream or bucket must fail for this long. An election on NATS takes seconds. */

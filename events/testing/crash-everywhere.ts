@@ -1,10 +1,10 @@
-import { type Entry, journalSubject, runIdOf } from "../journal.ts";
-import { createMemoryStore } from "../memory-store.ts";
-import type { FunctionSpec, Guard } from "../runtime/function.ts";
+import { createSecrets } from "../bus/secrets.ts";
+import type { FunctionSpec, Guard } from "../runs/function.ts";
+import { type Entry, journalSubject, runIdOf } from "../runs/journal.ts";
 import type { Office } from "../runtime/worker/office.ts";
 import { createWorker, type Worker } from "../runtime/worker/worker.ts";
-import { createSecrets } from "../secrets.ts";
-import type { EventStore } from "../store.ts";
+import { createMemoryStore } from "../store/memory-store.ts";
+import type { EventStore } from "../store/store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 import { createIncarnation, type Incarnation, type Point } from "./incarnation.ts";
 import { whenEnded } from "./test-run.ts";

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../util/clock.ts";
 
 /**
  * Time that jumps: when nothing but timers is left to wait for, it moves to the next timer. All code that runs on it must work in

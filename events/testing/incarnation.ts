@@ -1,4 +1,4 @@
-import type { EventStore, Stop } from "../store.ts";
+import type { EventStore, Stop } from "../store/store.ts";
 import type { FakeClock } from "./fake-time.ts";
 import { createPortWrapper, type Listener } from "./port-wrapper.ts";
 

@@ -1,4 +1,4 @@
-import { isPlain } from "../json.ts";
+import { isPlain } from "../util/json.ts";
 
 type Call = <Result>(label: string, work: () => Promise<Result>) => Promise<Result>;
 export type Listener = (...args: unknown[]) => unknown;

@@ -1,5 +1,5 @@
 import { performance as eventLoop } from "node:perf_hooks";
-import { type Clock, systemClock } from "../clock.ts";
+import { type Clock, systemClock } from "../util/clock.ts";
 
 /** How often a timer checks that the event loop runs, and how much wall time each check may add at most, in milliseconds. */
 const everyMs = 10;

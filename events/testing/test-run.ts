@@ -1,15 +1,15 @@
 import { randomUUID } from "node:crypto";
-import type { EventDefinition } from "../define-event.ts";
-import { type Duration, milliseconds } from "../duration.ts";
-import { runWarningsRecord, warningLine, warningsOfFunction } from "../function-warnings.ts";
-import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../journal.ts";
-import { createMemoryStore } from "../memory-store.ts";
-import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
+import { createSecrets } from "../bus/secrets.ts";
+import type { EventDefinition } from "../catalogue/define-event.ts";
+import type { FunctionSpec, Guard, Precedence } from "../runs/function.ts";
+import { runWarningsRecord, warningLine, warningsOfFunction } from "../runs/function-warnings.ts";
+import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../runs/journal.ts";
 import { isParked } from "../runtime/run/execute.ts";
 import type { Office, PrecedenceTable } from "../runtime/worker/office.ts";
 import { createWorker, type Worker } from "../runtime/worker/worker.ts";
-import { createSecrets } from "../secrets.ts";
-import type { EventStore } from "../store.ts";
+import { createMemoryStore } from "../store/memory-store.ts";
+import type { EventStore } from "../store/store.ts";
+import { type Duration, milliseconds } from "../util/duration.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 
 export interface TestRunOptions {

@@ -1,21 +1,21 @@
 import { type ActOutcome, controlPlaneLost, DeviceError, nodeReady, nodeRetired, type Step, TerminalError } from "#events";
-import { whyNeedless } from "./control-plane/rules/quorum-loss.ts";
-import type { Ports } from "./define.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { bringBack, finishingRestart, type RestartPorts } from "./fragments/bring-back.ts";
-import { checkRecovered } from "./fragments/checks.ts";
-import { cutMains } from "./fragments/mains.ts";
-import { forceOff, stayOff } from "./fragments/power.ts";
-import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
-import { type Adapt, unlessNeedless } from "./fragments/steps.ts";
-import { switchOn } from "./fragments/switch-on.ts";
-import { inAnyBoot } from "./fragments/takes-pods.ts";
-import { previewStart } from "./previews/power.ts";
-import { bootTimeout } from "./probes/lost.ts";
-import { askQuorum } from "./probes/quorum.ts";
-import { type Agents, agentsIn, agentsStep } from "./rules/journals.ts";
-import { isCutByOutlets } from "./rules/mains.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewStart } from "../shared/previews/power.ts";
+import { bootTimeout } from "../shared/probes/lost.ts";
+import { askQuorum } from "../shared/probes/quorum.ts";
+import { type Agents, agentsIn, agentsStep } from "../shared/rules/journals.ts";
+import { isCutByOutlets } from "../shared/rules/mains.ts";
+import { whyNeedless } from "../shared/rules/quorum-loss.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { bringBack, finishingRestart, type RestartPorts } from "../shared/steps/bring-back.ts";
+import { checkRecovered } from "../shared/steps/checks.ts";
+import { cutMains } from "../shared/steps/mains.ts";
+import { forceOff, stayOff } from "../shared/steps/power.ts";
+import { proveReturned, uncordon, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { type Adapt, unlessNeedless } from "../shared/steps/steps.ts";
+import { switchOn } from "../shared/steps/switch-on.ts";
+import { inAnyBoot } from "../shared/steps/takes-pods.ts";
 
 /**
  * Power-cycle an unresponsive control plane once while etcd has no quorum, without a cordon or a taint, and verify it when the Kubernetes

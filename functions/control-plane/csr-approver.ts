@@ -1,8 +1,8 @@
 import { servingRequested } from "#events";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { approveServing } from "./fragments/kubelet-certificates.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { approveServing } from "../shared/steps/kubelet-certificates.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
 
 /** Approve a kubelet's serving certificate request if its machine confirms the request. Other requests stay pending. */
 export default defineRunbook(

@@ -1,6 +1,6 @@
 import { etcdSnapshotRequested, etcdSnapshotTaken } from "#events";
-import { takeSnapshot } from "./fragments/snapshot.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { takeSnapshot } from "../shared/steps/snapshot.ts";
 
 /** Store a verified copy of etcd, and delete old copies that the retention does not keep. */
 export default defineRunbook(

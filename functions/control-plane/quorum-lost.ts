@@ -1,12 +1,12 @@
 import { controlPlaneLost, isDecidedByPerson, quorumLost, type Step, TerminalError } from "#events";
-import { blackoutReason } from "./blackout/rules/blackout.ts";
-import { childStepOf, type QuorumPlan, quorumApproval, quorumQuestion, whyNeedless } from "./control-plane/rules/quorum-loss.ts";
-import type { Ports } from "./define.ts";
-import { endsOf } from "./fragments/dispatch.ts";
-import { previewQuorumLost } from "./previews/fleet.ts";
-import { whyBooting } from "./probes/life.ts";
-import { askQuorum } from "./probes/quorum.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewQuorumLost } from "../shared/previews/fleet.ts";
+import { whyBooting } from "../shared/probes/life.ts";
+import { askQuorum } from "../shared/probes/quorum.ts";
+import { blackoutReason } from "../shared/rules/blackout.ts";
+import { childStepOf, type QuorumPlan, quorumApproval, quorumQuestion, whyNeedless } from "../shared/rules/quorum-loss.ts";
+import { endsOf } from "../shared/steps/dispatch.ts";
 
 /**
  * Restore etcd's quorum while the Kubernetes API is down: ask once for all unresponsive control planes, then start `control-plane-lost` for

@@ -1,12 +1,12 @@
 import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { type Compared, compare, driftResult } from "./drift/steps/drift.ts";
-import type { Drift } from "./fleet/history.ts";
-import { sleepNow } from "./fragments/sleeper.ts";
-import { readAhead } from "./fragments/steps.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import type { Drift } from "../shared/fleet/history.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { sleepNow } from "../shared/steps/sleeper.ts";
+import { readAhead } from "../shared/steps/steps.ts";
+import { type Compared, compare, driftResult } from "./steps/drift.ts";
 
 /** How many machines are queried at the same time. */
 const atOnce = 16;

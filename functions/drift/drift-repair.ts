@@ -1,11 +1,11 @@
 import { type Act, driftFound, isDecidedByPerson, resolvedIf, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { driftText } from "./drift/steps/drift.ts";
-import { agreeToEvict, unlessItEvictsMore } from "./drift/steps/evicting.ts";
-import { settleNode } from "./drift/steps/settle.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { driftText } from "./steps/drift.ts";
+import { agreeToEvict, unlessItEvictsMore } from "./steps/evicting.ts";
+import { settleNode } from "./steps/settle.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
 export default defineRunbook(

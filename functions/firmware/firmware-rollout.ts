@@ -1,11 +1,11 @@
 import { firmwareRolloutRequested, neverNeedless } from "#events";
-import { compareFirmware } from "./firmware/read.ts";
-import { approvalStep, planFirmwareRollout, questionOf } from "./firmware/steps/plan.ts";
-import { previewFirmwareRollout } from "./previews/fleet.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { subjects } from "./upgrade/rules/rollout-plan.ts";
-import { rollOut } from "./upgrade/steps/rollout.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewFirmwareRollout } from "../shared/previews/fleet.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { rollOut } from "../upgrade/steps/rollout.ts";
+import { compareFirmware } from "./probes/read.ts";
+import { approvalStep, planFirmwareRollout, questionOf } from "./steps/plan.ts";
 
 const subject = subjects["firmware-rollout"];
 

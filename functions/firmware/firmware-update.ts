@@ -1,19 +1,19 @@
 import { driftCheckRequested, firmwareUpdateRequested } from "#events";
-import { changeText } from "./firmware/rules/change.ts";
-import { applyImage, applySettings } from "./firmware/steps/apply.ts";
-import { readApprovedChange, requireSameChange } from "./firmware/steps/plan.ts";
-import { drillAgain, isDrillOutdated } from "./firmware/steps/power-cycle.ts";
-import { keepingSettings } from "./firmware/steps/side-effects.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { takingDown } from "./fragments/bring-back.ts";
-import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { cordonAndDrain } from "./fragments/drain.ts";
-import { orBackInService } from "./fragments/service.ts";
-import { previewFirmwareUpdate } from "./previews/changes.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewFirmwareUpdate } from "../shared/previews/changes.ts";
+import { changeText } from "../shared/rules/firmware/change.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { takingDown } from "../shared/steps/bring-back.ts";
+import { checkBeforeChange, checkWhenDrained, returnChecked } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { cordonAndDrain } from "../shared/steps/drain.ts";
+import { orBackInService } from "../shared/steps/service.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "../upgrade/steps/small-cluster.ts";
+import { applyImage, applySettings } from "./steps/apply.ts";
+import { readApprovedChange, requireSameChange } from "./steps/plan.ts";
+import { drillAgain, isDrillOutdated } from "./steps/power-cycle.ts";
+import { keepingSettings } from "./steps/side-effects.ts";
 
 /** Give one machine the firmware and BIOS settings that were approved in a rollout: drain, flash, restart, verify, and drill it again. */
 export default defineRunbook(

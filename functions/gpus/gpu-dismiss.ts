@@ -1,5 +1,5 @@
 import { gpuFaultsDismissed, openFaults } from "#events";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
 
 /** Close a machine's open GPU faults on request. A new error opens a new fault. */
 export default defineRunbook(

@@ -1,5 +1,5 @@
 import { gpuFault, RefusedError } from "#events";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
 
 /**
  * Check a machine's GPUs because another program reported a fault. The report is recorded with Lightsout's own findings, and does not start

@@ -1,11 +1,11 @@
 import { gpuReleaseRequested, openFaults } from "#events";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { uncordon } from "./fragments/service.ts";
-import { setAside } from "./gpus/rules/gpu-repair.ts";
-import { allowGpuPods } from "./gpus/steps/gpu-pods.ts";
-import { previewGpuRelease } from "./previews/nodes.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewGpuRelease } from "../shared/previews/nodes.ts";
+import { setAside } from "../shared/rules/gpus/gpu-repair.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { uncordon } from "../shared/steps/service.ts";
+import { allowGpuPods } from "./steps/gpu-pods.ts";
 
 /**
  * Give the GPUs of a machine back to the cluster at an operator's request: close their faults, and allow GPU pods. It claims the machine,

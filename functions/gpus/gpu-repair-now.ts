@@ -1,9 +1,9 @@
 import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
-import { restartRunAfterBoot } from "./fragments/bring-back.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewGpuRepair } from "../shared/previews/gpus.ts";
+import { setAside } from "../shared/rules/gpus/gpu-repair.ts";
+import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { setAside } from "./gpus/rules/gpu-repair.ts";
-import { previewGpuRepair } from "./previews/gpus.ts";
-import { defineRunbook } from "./runbook.ts";
 
 /** Run `gpu-repair` on request, even if a mass failure or a budget blocks the automatic repair. */
 export default defineRunbook(

@@ -1,14 +1,17 @@
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { gpuRepairDue, nodeRetired, orderedBy, RefusedError, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { restartRunAfterBoot } from "./fragments/bring-back.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { drain } from "./fragments/drain.ts";
-import { cordonUnless, restart } from "./fragments/restart.ts";
-import { prefixed } from "./fragments/steps.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import type { GpuDecision } from "./gpus/rules/gpu-repair.ts";
-import { keepGpuPodsOff, waitForJobs } from "./gpus/steps/gpu-pods.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewGpuRepair } from "../shared/previews/gpus.ts";
+import type { GpuDecision } from "../shared/rules/gpus/gpu-repair.ts";
+import { restartLevels } from "../shared/rules/ladder.ts";
+import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { drain } from "../shared/steps/drain.ts";
+import { cordonUnless, restart } from "../shared/steps/restart.ts";
+import { prefixed } from "../shared/steps/steps.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { keepGpuPodsOff, waitForJobs } from "./steps/gpu-pods.ts";
 import {
   askToCutMains,
   conclude,
@@ -19,10 +22,7 @@ import {
   type Repair,
   type State,
   whyOutdated,
-} from "./gpus/steps/gpu-repair.ts";
-import { previewGpuRepair } from "./previews/gpus.ts";
-import { restartLevels } from "./rules/ladder.ts";
-import { defineRunbook } from "./runbook.ts";
+} from "./steps/gpu-repair.ts";
 
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 

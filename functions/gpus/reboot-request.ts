@@ -1,21 +1,21 @@
 import { nodeRetired, RefusedError, rebootLabelled, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { drain } from "./fragments/drain.ts";
-import { cordonUnless, restart } from "./fragments/restart.ts";
-import { uncordon } from "./fragments/service.ts";
-import { outageAttempts, prefixed } from "./fragments/steps.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import { requireTalosRunning } from "./fragments/talos-health.ts";
-import { seriousFaults } from "./gpus/rules/gpu-storms.ts";
-import { untilBack } from "./gpus/steps/gpu-proof.ts";
-import { notedOn } from "./gpus/steps/gpu-repair.ts";
-import { previewRebootRequest } from "./previews/gpus.ts";
-import { allowedLevels, type RestartLevel } from "./rules/ladder.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRebootRequest } from "../shared/previews/gpus.ts";
+import { seriousFaults } from "../shared/rules/gpus/gpu-storms.ts";
+import { allowedLevels, type RestartLevel } from "../shared/rules/ladder.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { takingDown, untilBackThenAnew } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { drain } from "../shared/steps/drain.ts";
+import { cordonUnless, restart } from "../shared/steps/restart.ts";
+import { uncordon } from "../shared/steps/service.ts";
+import { outageAttempts, prefixed } from "../shared/steps/steps.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { requireTalosRunning } from "../shared/steps/talos-health.ts";
+import { untilBack } from "./steps/gpu-proof.ts";
+import { notedOn } from "./steps/gpu-repair.ts";
 
 /**
  * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was

@@ -9,13 +9,13 @@ import {
   type RuntimeContext,
   switchesOn,
 } from "#events";
-import { changesFirmware } from "../firmware/rules/journal.ts";
-import { type Supply, upsSeen } from "../fleet/supplies.ts";
-import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
-import { traitsOf } from "../rules/traits.ts";
-import { type Answer, allow, type BuiltinGuard, held, refuse, wait, withAdaptedChecks } from "../rules/verdict.ts";
-import { batteryReason, coldStartObstacle, dueSince } from "../ups/rules/battery.ts";
-import { supplyOf } from "../ups/rules/ups-status.ts";
+import { type Supply, upsSeen } from "../shared/fleet/supplies.ts";
+import { isEmitted, isNameConfirmed, isShedding, obeysQuietHours } from "../shared/rules/acts.ts";
+import { changesFirmware } from "../shared/rules/firmware/journal.ts";
+import { traitsOf } from "../shared/rules/traits.ts";
+import { batteryReason, coldStartObstacle, dueSince } from "../shared/rules/ups/battery.ts";
+import { supplyOf } from "../shared/rules/ups/ups-status.ts";
+import { type Answer, allow, type BuiltinGuard, held, refuse, wait, withAdaptedChecks } from "../shared/rules/verdict.ts";
 
 const isShutdown = ({ function: { on } }: ActIntent): boolean => on === batteryOffRequested;
 const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBackRequested;

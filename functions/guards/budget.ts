@@ -10,9 +10,9 @@ import {
   type Reservations,
   type Use,
 } from "#events";
-import { isPreflight } from "../rules/acts.ts";
-import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isDrainedPowerOff, isRestart } from "../rules/budget.ts";
-import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import { isPreflight } from "../shared/rules/acts.ts";
+import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isDrainedPowerOff, isRestart } from "../shared/rules/budget.ts";
+import { type Answer, allow, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 
 /** A built-in run counts once. A site's function may restart its machine again and again in one run, so each restart counts. */
 const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>

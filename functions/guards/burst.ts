@@ -13,9 +13,9 @@ import {
   switchesOn,
   type Use,
 } from "#events";
-import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../rules/acts.ts";
-import { cephBlocklistStep, powerOnQuestion } from "../rules/journals.ts";
-import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../shared/rules/acts.ts";
+import { cephBlocklistStep, powerOnQuestion } from "../shared/rules/journals.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
 const begun = "recoveries";

@@ -1,8 +1,8 @@
 import type { ActIntent, Guard } from "#events";
-import { approvalItems, childStepOf, type QuorumPlan, quorumApproval } from "../control-plane/rules/quorum-loss.ts";
-import type { Ports } from "../define.ts";
-import { restoresQuorum } from "../rules/acts.ts";
-import { type AnswerOrQuestion, allow, type BuiltinGuard, withAdaptedChecks } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { restoresQuorum } from "../shared/rules/acts.ts";
+import { approvalItems, childStepOf, type QuorumPlan, quorumApproval } from "../shared/rules/quorum-loss.ts";
+import { type AnswerOrQuestion, allow, type BuiltinGuard, withAdaptedChecks } from "../shared/rules/verdict.ts";
 
 /** These guards need the API, or protect a quorum that is already lost. `quorum-loss` judges in their place. */
 const replaced: readonly string[] = ["maintenance", "storm", "repeat", "burst", "quorum"];

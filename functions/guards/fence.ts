@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type GuardSources, openObligations, readJournal } from "#events";
-import type { Ports } from "../define.ts";
-import { whyMustStayOff } from "../probes/stays-off.ts";
-import { isNameConfirmed } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard, refuse } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { whyMustStayOff } from "../shared/probes/stays-off.ts";
+import { isNameConfirmed } from "../shared/rules/acts.ts";
+import { type Answer, allow, type BuiltinGuard, refuse } from "../shared/rules/verdict.ts";
 
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;

@@ -17,12 +17,21 @@ import {
   switchesOff,
   withDeadline,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { createFlashes } from "../firmware/records.ts";
-import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
-import { changesFirmware, leftForNextBoot } from "../firmware/rules/journal.ts";
-import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
-import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { createFlashes } from "../shared/records/firmware.ts";
+import {
+  byOperator,
+  isHardOrder,
+  isPreflight,
+  isShedding,
+  preparesStop,
+  recovers,
+  revives,
+  stopsOrRestarts,
+} from "../shared/rules/acts.ts";
+import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../shared/rules/firmware/flash.ts";
+import { changesFirmware, leftForNextBoot } from "../shared/rules/firmware/journal.ts";
+import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];

@@ -1,8 +1,8 @@
 import { builtinTypeOf, type Clock, cached, isGpuRepair } from "#events";
-import type { Ports } from "../define.ts";
-import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../gpus/rules/gpu-storms.ts";
-import { isAutomatic } from "../rules/acts.ts";
-import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { isAutomatic } from "../shared/rules/acts.ts";
+import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../shared/rules/gpus/gpu-storms.ts";
+import { allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /**
  * When many machines have GPU faults at once, the likely cause is a driver, a workload or the room, so no repair starts and no GPU is taken

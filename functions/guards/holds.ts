@@ -2,9 +2,9 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, LedgerEntry, Settings } from "#events";
 import { personText } from "#events";
-import { disrupts, liftsTaint, worksWithoutCluster } from "../rules/acts.ts";
-import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
-import { type Answer, allow, type BuiltinGuard, held, wait } from "../rules/verdict.ts";
+import { disrupts, liftsTaint, worksWithoutCluster } from "../shared/rules/acts.ts";
+import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../shared/rules/holds.ts";
+import { type Answer, allow, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 
 /**
  * All actions wait during a freeze, whether it is set in the store or by the local STOP file. The file is read first, so it works even

@@ -21,12 +21,12 @@ import {
   returnsLate,
   revives,
   worksWithoutCluster,
-} from "../rules/acts.ts";
-import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
-import { hasBmcThatCuts } from "../rules/ladder.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
-import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
-import { wakesOnly } from "../rules/ways.ts";
+} from "../shared/rules/acts.ts";
+import { judgeIdentity, judgeNode, twinsIn } from "../shared/rules/identity.ts";
+import { hasBmcThatCuts } from "../shared/rules/ladder.ts";
+import { isCutByOutlets } from "../shared/rules/mains.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../shared/rules/verdict.ts";
+import { wakesOnly } from "../shared/rules/ways.ts";
 
 /**
  * Acts that do not use the BMC, and so must not wait for a BMC that is silent or missing. The API that they use checks the machine's

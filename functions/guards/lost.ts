@@ -8,14 +8,14 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { isOnTrial } from "../fleet/trials.ts";
-import { noteLife, noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
-import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
-import { isStale } from "../recovery/rules/evidence.ts";
-import { isOrderedRecovery, recovers, restoresQuorum } from "../rules/acts.ts";
-import { lastFinding } from "../rules/journals.ts";
-import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { isOnTrial } from "../shared/fleet/trials.ts";
+import { noteLife, noteLifeWithoutApi, whyBooting } from "../shared/probes/life.ts";
+import { confirmLost, findingOfNode, type LossEvidence } from "../shared/probes/lost.ts";
+import { isOrderedRecovery, recovers, restoresQuorum } from "../shared/rules/acts.ts";
+import { lastFinding } from "../shared/rules/journals.ts";
+import { isStale } from "../shared/rules/recovery/evidence.ts";
+import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 /**
  * Why a recovery that no operator requested must not begin: an operator has stopped the recovery of this incident. The check is needed

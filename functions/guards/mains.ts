@@ -1,11 +1,11 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type ActIntent, drillRequested } from "#events";
-import type { Ports } from "../define.ts";
-import { agreedDrill } from "../fleet/drills.ts";
-import { bmcAnswers, outletIds, revivalFailed } from "../probes/mains.ts";
-import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
-import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
-import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { agreedDrill } from "../shared/fleet/drills.ts";
+import { bmcAnswers, outletIds, revivalFailed } from "../shared/probes/mains.ts";
+import { isHardOrder, recovers, sleeps } from "../shared/rules/acts.ts";
+import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../shared/rules/mains.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse } from "../shared/rules/verdict.ts";
 
 /**
  * Only with `mains`. Asks for approval before turning off an outlet, unless a drill verified that it feeds the machine. For a machine with

@@ -8,10 +8,10 @@ import {
   readJournal,
   rebootLabelled,
 } from "#events";
-import { type MaintenanceMark, maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
-import { allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../shared/rules/acts.ts";
+import { type MaintenanceMark, maintenanceMarks } from "../shared/rules/maintenance.ts";
+import { allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 /** Most upgrades and reboots end within this time, so the guard waits this long before it asks for approval. */
 const askAfterMinutes = 15;

@@ -12,10 +12,10 @@ import {
   rebuildRequested,
   switchesOff,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { isNameConfirmed, wakesFirst } from "../shared/rules/acts.ts";
+import { type Answer, allow, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 const cutCommand = (machine: string) => `lightsout power off ${machine} --hard --confirm ${machine}`;
 

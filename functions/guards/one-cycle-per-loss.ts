@@ -20,12 +20,12 @@ import {
   switchesOff,
   switchesOn,
 } from "#events";
-import { bootTimeout } from "../probes/lost.ts";
-import type { Attempt } from "../repair/rules/repair.ts";
-import { incidentOf, isOrderedRecovery, recovers } from "../rules/acts.ts";
-import { bootIdIn } from "../rules/journals.ts";
-import { traitsOf } from "../rules/traits.ts";
-import { allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { bootTimeout } from "../shared/probes/lost.ts";
+import { incidentOf, isOrderedRecovery, recovers } from "../shared/rules/acts.ts";
+import { bootIdIn } from "../shared/rules/journals.ts";
+import type { Attempt } from "../shared/rules/repair.ts";
+import { traitsOf } from "../shared/rules/traits.ts";
+import { allow, ask, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /**
  * Allows one power cycle per failure; a second one needs approval. Requesting a recovery is such an approval, but the machine first gets

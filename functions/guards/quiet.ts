@@ -1,7 +1,7 @@
-import { obeysQuietHours } from "../rules/acts.ts";
-import type { Policy } from "../rules/policy.ts";
-import { traitsOf } from "../rules/traits.ts";
-import { allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { obeysQuietHours } from "../shared/rules/acts.ts";
+import type { Policy } from "../shared/rules/policy.ts";
+import { traitsOf } from "../shared/rules/traits.ts";
+import { allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /**
  * With `quiet:`, drills and upgrades do not start during quiet hours, unless requested with `--now`. Runs in progress continue. Recoveries,

@@ -13,18 +13,18 @@ import {
   readJournal,
   switchesOn,
 } from "#events";
-import { blackoutRecord, isDownInBlackout } from "../blackout/records.ts";
-import { blackoutReason, mayBeConfirmed } from "../blackout/rules/blackout.ts";
-import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../control-plane/records.ts";
-import { memberWitness, offDoubt, type QuorumSeen, whyNeedless } from "../control-plane/rules/quorum-loss.ts";
-import type { Ports } from "../define.ts";
-import { isOnTrial } from "../fleet/trials.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { bootTimeout } from "../probes/lost.ts";
-import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../probes/quorum.ts";
-import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
-import { restoresQuorum } from "../rules/acts.ts";
-import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { isOnTrial } from "../shared/fleet/trials.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { bootTimeout } from "../shared/probes/lost.ts";
+import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../shared/probes/quorum.ts";
+import { blackoutRecord, isDownInBlackout } from "../shared/records/blackout.ts";
+import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../shared/records/control-plane.ts";
+import { restoresQuorum } from "../shared/rules/acts.ts";
+import { blackoutReason, mayBeConfirmed } from "../shared/rules/blackout.ts";
+import { memberWitness, offDoubt, type QuorumSeen, whyNeedless } from "../shared/rules/quorum-loss.ts";
+import { hindranceOfActivity, withoutAddress } from "../shared/rules/recovery/preconditions.ts";
+import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;

@@ -9,9 +9,9 @@ import {
   type Runs,
   reviveRequested,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
-import { hasEtcdFailedToStart } from "../probes/etcd-service.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes/etcd-picture.ts";
+import { hasEtcdFailedToStart } from "../shared/probes/etcd-service.ts";
 import {
   byOperator,
   isConfirmedCorrection,
@@ -21,10 +21,10 @@ import {
   mayStopWork,
   recovers,
   worksWithoutCluster,
-} from "../rules/acts.ts";
-import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
-import { traitsOf } from "../rules/traits.ts";
-import { type Answer, type AnswerOrQuestion, allow, type BuiltinGuard, refuse, wait } from "../rules/verdict.ts";
+} from "../shared/rules/acts.ts";
+import { judgeQuorum, memberNameOf } from "../shared/rules/etcd.ts";
+import { traitsOf } from "../shared/rules/traits.ts";
+import { type Answer, type AnswerOrQuestion, allow, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 
 /** How long the control planes have to answer questions about etcd. */

@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type ActIntent, type Clock, cached, createSlot, type Reservations, type Runs } from "#events";
-import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } from "../rules/acts.ts";
-import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait } from "../rules/verdict.ts";
+import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } from "../shared/rules/acts.ts";
+import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /**
  * With replicated storage, allows one machine to be taken down at a time, and only while the storage is healthy, because a second machine

@@ -1,8 +1,8 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Settings } from "#events";
-import { type Lapsed, trustNow } from "../fleet/restrictions.ts";
-import { byOperator, disrupts, liftsTaint, returnsLate, sleeps, wakes } from "../rules/acts.ts";
-import { allow, ask, type BuiltinGuard } from "../rules/verdict.ts";
+import { type Lapsed, trustNow } from "../shared/fleet/restrictions.ts";
+import { byOperator, disrupts, liftsTaint, returnsLate, sleeps, wakes } from "../shared/rules/acts.ts";
+import { allow, ask, type BuiltinGuard } from "../shared/rules/verdict.ts";
 
 /** Applies the machine's trust: `observe` only reports, `ask` requires approval, and `auto` proceeds. */
 export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): BuiltinGuard {

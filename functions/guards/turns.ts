@@ -20,11 +20,11 @@ import {
   type Use,
   waitsFor,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { bootTimeout } from "../probes/lost.ts";
-import { mayStopWork, recovers } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
-import { countOf, groupOf } from "../upgrade/rules/rollout-plan.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { bootTimeout } from "../shared/probes/lost.ts";
+import { mayStopWork, recovers } from "../shared/rules/acts.ts";
+import { countOf, groupOf } from "../shared/rules/upgrade/rollout-plan.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /** A run's turn. `at` is when the guard last allowed one of its acts, and `bootId` what its Node reported then. */
 interface Turn extends Use {

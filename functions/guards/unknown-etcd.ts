@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure } from "#events";
-import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { isNameConfirmed } from "../rules/acts.ts";
-import { type AnswerOrQuestion, allow, ask, wait } from "../rules/verdict.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { isNameConfirmed } from "../shared/rules/acts.ts";
+import { type AnswerOrQuestion, allow, ask, wait } from "../shared/rules/verdict.ts";
 
 /** The sources of facts about the control planes when etcd cannot be asked. */
 export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {

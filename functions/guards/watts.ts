@@ -15,10 +15,10 @@ import {
   type Watts,
   wattsKey,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { isPreflight, wakesFirst } from "../rules/acts.ts";
-import { type Answer, allow, type BuiltinGuard, wait } from "../rules/verdict.ts";
-import { createWattsTally, peakWatts, type WattsLimits } from "../rules/watts.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { isPreflight, wakesFirst } from "../shared/rules/acts.ts";
+import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
+import { createWattsTally, peakWatts, type WattsLimits } from "../shared/rules/watts.ts";
 
 /** A machine's reserved part of the power cap. A machine with a share counts as on, regardless of its last observed power state. */
 interface Share {

@@ -1,8 +1,8 @@
 import { type PodView, petsAmong } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent } from "#events";
-import { byOperator, disrupts, isConfirmedCorrection, recovers, restoresQuorum, takesDown } from "../rules/acts.ts";
-import { allow, ask, type BuiltinGuard, refuse } from "../rules/verdict.ts";
+import { byOperator, disrupts, isConfirmedCorrection, recovers, restoresQuorum, takesDown } from "../shared/rules/acts.ts";
+import { allow, ask, type BuiltinGuard, refuse } from "../shared/rules/verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless an operator confirms the machine's name in the request. */
 export function selfProtectionGuard(inventory: Inventory): BuiltinGuard {

@@ -1,7 +1,10 @@
 import { bootstrapRequested, etcdBootstrapRequested, neverNeedless, TerminalError } from "#events";
-import { mustDispatch } from "./fragments/dispatch.ts";
-import { agreement, planCluster } from "./install/steps/cluster-plan.ts";
-import { joinControlPlanes } from "./install/steps/members.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewBootstrap } from "../shared/previews/fleet.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { mustDispatch } from "../shared/steps/dispatch.ts";
+import { agreement, planCluster } from "./steps/cluster-plan.ts";
+import { joinControlPlanes } from "./steps/members.ts";
 import {
   allReady,
   certifyKubelets,
@@ -11,10 +14,7 @@ import {
   leftOutText,
   questionOf,
   requireInstalled,
-} from "./install/steps/new-cluster.ts";
-import { previewBootstrap } from "./previews/fleet.ts";
-import { controlPlanesOf } from "./probes/etcd-picture.ts";
-import { defineRunbook } from "./runbook.ts";
+} from "./steps/new-cluster.ts";
 
 /** Create a cluster from machines that are off: install them in order, start etcd once, and wait until everything is Ready. */
 export default defineRunbook(

@@ -1,9 +1,9 @@
 import { etcdBootstrapRequested, RefusedError, TerminalError } from "#events";
-import { memberHealthy } from "./fragments/joined.ts";
-import { onlyIf } from "./fragments/steps.ts";
-import { requireRestorable, uploadSnapshot } from "./install/steps/restore.ts";
-import { startEtcd } from "./install/steps/start-etcd.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { memberHealthy } from "../shared/steps/joined.ts";
+import { onlyIf } from "../shared/steps/steps.ts";
+import { requireRestorable, uploadSnapshot } from "./steps/restore.ts";
+import { startEtcd } from "./steps/start-etcd.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */
 export default defineRunbook(

@@ -1,13 +1,13 @@
 import { etcdBootstrapRequested, etcdRestoreRequested, resolvedIf, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { agreedTo, type Question } from "./fragments/agreed.ts";
-import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
-import { joinControlPlanes } from "./install/steps/members.ts";
-import { apiAnswers } from "./install/steps/new-cluster.ts";
-import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./install/steps/restore.ts";
-import { previewEtcdRestore } from "./previews/fleet.ts";
-import { controlPlanesOf } from "./probes/etcd-picture.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewEtcdRestore } from "../shared/previews/fleet.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { agreedTo, type Question } from "../shared/steps/agreed.ts";
+import { mustDispatch, untilItsTurn } from "../shared/steps/dispatch.ts";
+import { joinControlPlanes } from "./steps/members.ts";
+import { apiAnswers } from "./steps/new-cluster.ts";
+import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./steps/restore.ts";
 
 /** Restore etcd from a snapshot when no member is running. Always asks for approval. */
 export default defineRunbook(

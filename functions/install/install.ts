@@ -1,19 +1,19 @@
 import { type CloudEvent, installRequested, neverNeedless, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { agreedTo, type Question } from "./fragments/agreed.ts";
-import { disarmEarlier } from "./fragments/arm.ts";
-import { proveJoined } from "./fragments/joined.ts";
-import { uncordon } from "./fragments/service.ts";
-import { isAgreed } from "./install/steps/cluster-plan.ts";
-import { type DiskPlan, isAsShown, planDisks } from "./install/steps/disks.ts";
-import { requireAccepted } from "./install/steps/dry-run.ts";
-import { type BeforeInstall, installMachine, prepareBoot } from "./install/steps/install.ts";
-import { offerDisks } from "./install/steps/offer-disks.ts";
-import { requireSettings } from "./install/steps/settings.ts";
-import { refuseSleeper, requireUnused, type UnusedMachine, untilOthersAnswer } from "./install/steps/unused.ts";
-import { previewStart } from "./previews/power.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewStart } from "../shared/previews/power.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { agreedTo, type Question } from "../shared/steps/agreed.ts";
+import { disarmEarlier } from "../shared/steps/arm.ts";
+import { proveJoined } from "../shared/steps/joined.ts";
+import { uncordon } from "../shared/steps/service.ts";
+import { isAgreed } from "./steps/cluster-plan.ts";
+import { type DiskPlan, isAsShown, planDisks } from "./steps/disks.ts";
+import { requireAccepted } from "./steps/dry-run.ts";
+import { type BeforeInstall, installMachine, prepareBoot } from "./steps/install.ts";
+import { offerDisks } from "./steps/offer-disks.ts";
+import { requireSettings } from "./steps/settings.ts";
+import { refuseSleeper, requireUnused, type UnusedMachine, untilOthersAnswer } from "./steps/unused.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
 export default defineRunbook(

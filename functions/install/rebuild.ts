@@ -1,17 +1,17 @@
 import { rebuildRequested } from "#events";
-import { noteChecks, requireRebuildJobs, returnChecked } from "./fragments/checks.ts";
-import { proveJoined } from "./fragments/joined.ts";
-import { noteBootId } from "./fragments/service.ts";
-import { restoreIfAsleep } from "./fragments/sleeper.ts";
-import { takeSnapshot } from "./fragments/snapshot.ts";
-import { decommission, requireDispensable, requireRebuildable } from "./install/steps/decommission.ts";
-import { withBootedCopy } from "./install/steps/followed.ts";
-import { installMachine, prepareBoot } from "./install/steps/install.ts";
-import { resetMachine } from "./install/steps/reset.ts";
-import { agreeToWipe } from "./install/steps/wipe-question.ts";
-import { previewRebuild } from "./previews/power.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRebuild } from "../shared/previews/power.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { noteChecks, requireRebuildJobs, returnChecked } from "../shared/steps/checks.ts";
+import { proveJoined } from "../shared/steps/joined.ts";
+import { noteBootId } from "../shared/steps/service.ts";
+import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
+import { takeSnapshot } from "../shared/steps/snapshot.ts";
+import { decommission, requireDispensable, requireRebuildable } from "./steps/decommission.ts";
+import { withBootedCopy } from "./steps/followed.ts";
+import { installMachine, prepareBoot } from "./steps/install.ts";
+import { resetMachine } from "./steps/reset.ts";
+import { agreeToWipe } from "./steps/wipe-question.ts";
 
 /** Wipe a machine and reinstall it as declared, or reset it if it has no BMC. Runs all checks first, and asks for approval of the disks to wipe. */
 export default defineRunbook(

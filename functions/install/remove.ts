@@ -1,12 +1,12 @@
 import { removalRequested } from "#events";
-import { takeSnapshot } from "./fragments/snapshot.ts";
-import { previewRemoval } from "./previews/removal.ts";
-import { isRunning, requireAccess } from "./removal/steps/facts.ts";
-import { deleteNode, recordRemoval, removeLeftoverMember } from "./removal/steps/forget.ts";
-import { agreeToRemoval, whileAgreed } from "./removal/steps/question.ts";
-import { fenceDead, shutDownRunning } from "./removal/steps/take-down.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRemoval } from "../shared/previews/removal.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { takeSnapshot } from "../shared/steps/snapshot.ts";
+import { isRunning, requireAccess } from "./steps/removal/facts.ts";
+import { deleteNode, recordRemoval, removeLeftoverMember } from "./steps/removal/forget.ts";
+import { agreeToRemoval, whileAgreed } from "./steps/removal/question.ts";
+import { fenceDead, shutDownRunning } from "./steps/removal/take-down.ts";
 
 /** Remove a machine from the cluster: drain it, leave etcd, optionally wipe it, power it off and delete its Node. It always asks first. */
 export default defineRunbook(

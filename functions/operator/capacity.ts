@@ -1,14 +1,14 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
 import { dayMs, type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, whyNotWoken } from "../fleet/fleet.ts";
-import { airingCause, type Demand, minimumCause, savingOf } from "../fleet/records.ts";
-import { upsSeen } from "../fleet/supplies.ts";
-import { peakWatts } from "../rules/watts.ts";
-import { readyAt } from "../scaling/arrival.ts";
-import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
-import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
-import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
+import { readyAt } from "../scaling/planner/arrival.ts";
+import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
+import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/planner/up.ts";
+import { progressOf, whyAway, whyPod } from "../scaling/planner/why-pod.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, whyNotWoken } from "../shared/fleet/fleet.ts";
+import { upsSeen } from "../shared/fleet/supplies.ts";
+import { airingCause, type Demand, minimumCause, savingOf } from "../shared/records/scaling.ts";
+import { peakWatts } from "../shared/rules/watts.ts";
 
 const unread = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps. Next: lightsout doctor";
 const iso = (at: number) => new Date(at).toISOString();

@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import type { ConsoleApi, OperatorApi } from "#adapters/operator/port.ts";
 import type { SerialConsole } from "#adapters/power/port.ts";
 import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError } from "#events";
-import { type ConsoleOf, openInsteadOfRecorder } from "../crashes/console-sharing.ts";
-import { readCrashes } from "../crashes/records.ts";
-import type { Ports } from "../define.ts";
+import { type ConsoleOf, openInsteadOfRecorder } from "../monitoring/crashes/console-sharing.ts";
+import { readCrashes } from "../monitoring/crashes/records.ts";
+import type { Ports } from "../shared/define/define.ts";
 
 const patienceMs = 25_000;
 

@@ -1,10 +1,10 @@
 import type { Failover } from "#adapters/operator/port.ts";
 import { humanDuration, milliseconds } from "#events";
-import { readFirmware } from "../fleet/boots.ts";
-import type { MachineFacts } from "../fleet/status.ts";
-import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../recovery/rules/evidence.ts";
-import { cutAfterMs } from "../recovery/suspicion.ts";
-import { lacksMeter } from "../rules/ways.ts";
+import { cutAfterMs } from "../recovery/controllers/suspicion.ts";
+import { readFirmware } from "../shared/fleet/boots.ts";
+import type { MachineFacts } from "../shared/fleet/status.ts";
+import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../shared/rules/recovery/evidence.ts";
+import { lacksMeter } from "../shared/rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 /** Kubernetes's default time until a Node is Unknown. */

@@ -10,9 +10,9 @@ import {
   runWarningsRecord,
   warningsOfFunction,
 } from "#events";
-import { openFailure } from "../supervision/failures.ts";
-import { followResults } from "../supervision/results.ts";
-import { isRunbookId, runbookDescriptions } from "../titles/descriptions.ts";
+import { openFailure } from "../monitoring/supervision/failures.ts";
+import { followResults } from "../monitoring/supervision/results.ts";
+import { isRunbookId, runbookDescriptions } from "../shared/titles/descriptions.ts";
 import { fieldsOf } from "./event-fields.ts";
 
 /** Describes the trigger of a function for display. */

@@ -12,9 +12,9 @@ import {
   type MachineGpus,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { causeCodeOf, judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
-import { xidSource } from "../gpus/rules/xids.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { causeCodeOf, judgeFault, needsRepair } from "../shared/rules/gpus/gpu-verdict.ts";
+import { xidSource } from "../shared/rules/gpus/xids.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 

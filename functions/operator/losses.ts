@@ -1,9 +1,9 @@
 import type { Diagnosis, LostMachine, Outage } from "#adapters/operator/port.ts";
 import { createRuns, createStorms, type RunSummary } from "#events";
-import { readDiagnosed } from "../diagnosis/diagnoses.ts";
-import { fromPicture, readCutOff, readOutage } from "../recovery/outage.ts";
-import { nothingAnswers } from "../rules/journals.ts";
-import { inCommon, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { fromPicture, readCutOff, readOutage } from "../recovery/controllers/outage.ts";
+import { readDiagnosed } from "../repair/controllers/diagnosis/diagnoses.ts";
+import { nothingAnswers } from "../shared/rules/journals.ts";
+import { inCommon, nextStorms, type StormLimits, stormsIn } from "../shared/rules/storms.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;

@@ -2,13 +2,13 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
 import { type Drill, holdsCovering, ignoreDeviceFailure, personText } from "#events";
-import { drillLapsed } from "../fleet/drills.ts";
-import { trustNow } from "../fleet/restrictions.ts";
-import type { MachineFacts } from "../fleet/status.ts";
-import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
+import { drillLapsed } from "../shared/fleet/drills.ts";
+import { trustNow } from "../shared/fleet/restrictions.ts";
+import type { MachineFacts } from "../shared/fleet/status.ts";
+import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../shared/rules/holds.ts";
 
-import { whyUnproven } from "../rules/mains.ts";
-import { type WayFacts, waysOf } from "../rules/ways.ts";
+import { whyUnproven } from "../shared/rules/mains.ts";
+import { type WayFacts, waysOf } from "../shared/rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 // The parts of a machine's state that the list of machines and `why` both show.

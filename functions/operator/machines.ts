@@ -15,16 +15,16 @@ import {
   powerFailureText,
   UnsupportedError,
 } from "#events";
-import { type MachineFacts, statusOf } from "../fleet/status.ts";
-import { createPrediction } from "../readiness/predict.ts";
-import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
+import { type MachineFacts, statusOf } from "../shared/fleet/status.ts";
+import { readVersions, type VersionsOf } from "../shared/probes/machine-versions.ts";
+import { judgeIdentity, judgeNode, witnessesThatAgree } from "../shared/rules/identity.ts";
+import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 import { gpuCountText } from "./gpus.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
-import { readVersions, type VersionsOf } from "./machine-versions.ts";
 import { createObjections } from "./objections.ts";
 import type { Objection } from "./preflight.ts";
+import { createPrediction } from "./readiness/predict.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import type { Recall, VerdictCache } from "./verdict-cache.ts";
 

@@ -1,8 +1,8 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type Guard, ignoreDeviceFailure } from "#events";
-import type { ReasonKey } from "../readiness/rules/reasons.ts";
-import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
-import { wakesOnly } from "../rules/ways.ts";
+import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../shared/rules/mains.ts";
+import type { ReasonKey } from "../shared/rules/readiness-reasons.ts";
+import { wakesOnly } from "../shared/rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
 import { doubtWithoutQuorum, type RecoveryPath, recoveryPathsIn } from "./recovery-path.ts";

@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type Entry, encodeToken, type LedgerEntry, listed, powerRecord, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { fieldsOf } from "../rules/journals.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { fieldsOf } from "../shared/rules/journals.ts";
 import { collected } from "./screen/question.ts";
 import { actsToCome, type PlanSources } from "./screen/steps-to-come.ts";
 

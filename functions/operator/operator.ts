@@ -29,14 +29,13 @@ import {
   waitsFor,
   withTitle,
 } from "#events";
-import { createBaselines } from "../baseline/baselines.ts";
-import type { QuorumPlan } from "../control-plane/rules/quorum-loss.ts";
-import type { ConsoleOf } from "../crashes/console-sharing.ts";
-import type { Ports } from "../define.ts";
-import { readReports } from "../gpus/report.ts";
-import { clearOutages, readReport } from "../outages/report.ts";
-import { readSiteStatus } from "../readiness/status.ts";
-import type { StormLimits } from "../rules/storms.ts";
+import { readReports } from "../gpus/probes/report.ts";
+import type { ConsoleOf } from "../monitoring/crashes/console-sharing.ts";
+import { clearOutages, readReport } from "../monitoring/outages/report.ts";
+import { createBaselines } from "../repair/controllers/baseline/baselines.ts";
+import type { Ports } from "../shared/define/define.ts";
+import type { QuorumPlan } from "../shared/rules/quorum-loss.ts";
+import type { StormLimits } from "../shared/rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { createConsoles } from "./console.ts";
@@ -51,6 +50,7 @@ import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { type JudgedRow, listMachines, type MachineListOptions } from "./machines.ts";
 import { withDrainedPods } from "./planned-drain.ts";
+import { readSiteStatus } from "./readiness/status.ts";
 import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";
 import { createStories } from "./story.ts";

@@ -1,7 +1,7 @@
 import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
 import { explain, listed } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../shared/define/define.ts";
 
 const timeoutMs = 5000;
 

@@ -9,7 +9,7 @@ import {
   type Verdict,
   verdictOfError,
 } from "#events";
-import { preflightRun } from "../rules/acts.ts";
+import { preflightRun } from "../shared/rules/acts.ts";
 import { pathWithQuorum, type RecoveryPath } from "./recovery-path.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { controlPlaneLost, type FunctionSpec, memoize, nodeLost, quorumLost } from "#events";
-import { workerWitnessRecord } from "../control-plane/records.ts";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
-import { restoresQuorum } from "../rules/acts.ts";
-import { isRestart } from "../rules/budget.ts";
+import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes/etcd-picture.ts";
+import { workerWitnessRecord } from "../shared/records/control-plane.ts";
+import { restoresQuorum } from "../shared/rules/acts.ts";
+import { isRestart } from "../shared/rules/budget.ts";
+import { maintenanceMarks } from "../shared/rules/maintenance.ts";
 import type { FleetView } from "./fleet-view.ts";
 
 /** What would recover a machine if it hung now. */

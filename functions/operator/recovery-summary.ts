@@ -1,5 +1,5 @@
 import { type Entry, humanDuration, type Incident, isObject, lastAct, switchesOff, switchesOn } from "#events";
-import { sawReady } from "../rules/journals.ts";
+import { sawReady } from "../shared/rules/journals.ts";
 
 const iso = (at: number): string => new Date(at).toISOString();
 

@@ -1,6 +1,6 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
 import { counted, humanDuration } from "#events";
-import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../upgrade/rules/rollout-plan.ts";
+import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../shared/rules/upgrade/rollout-plan.ts";
 
 /** The progress of a machine that the rollout has reached. */
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {

@@ -1,8 +1,8 @@
 import type { OperatorApi, PlannedRun, Queued, RolloutTable } from "#adapters/operator/port.ts";
 import { type Entry, isObject, milliseconds, type RunSummary, type Runs, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import type { Ended } from "../fleet/child-runs.ts";
-import { type Planned, type RolloutPlan, rolloutSteps, type Subject, subjects } from "../upgrade/rules/rollout-plan.ts";
+import type { Ports } from "../shared/define/define.ts";
+import type { Ended } from "../shared/fleet/child-runs.ts";
+import { type Planned, type RolloutPlan, rolloutSteps, type Subject, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 import { type Course, type Turn, tableOf } from "./rollout-table.ts";
 
 interface Sources {

@@ -1,9 +1,9 @@
 import type { Silence, Why } from "#adapters/operator/port.ts";
 import { humanDuration, milliseconds, readJournal, startTexts } from "#events";
-import type { MachineFacts } from "../fleet/status.ts";
-import { readGrace } from "../recovery/grace.ts";
-import { whyApiIsUnstable } from "../recovery/unstable-api.ts";
-import { chanceToReturn, lastFinding } from "../rules/journals.ts";
+import { readGrace } from "../recovery/controllers/grace.ts";
+import { whyApiIsUnstable } from "../recovery/controllers/unstable-api.ts";
+import type { MachineFacts } from "../shared/fleet/status.ts";
+import { chanceToReturn, lastFinding } from "../shared/rules/journals.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 /** The grace period of an unresponsive machine; `undefined` if Lightsout is not waiting for the machine now. */

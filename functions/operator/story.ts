@@ -17,8 +17,8 @@ import {
   runOfSource,
   runText,
 } from "#events";
-import { type TraitsById, traitsById } from "../rules/traits.ts";
-import { subjects } from "../upgrade/rules/rollout-plan.ts";
+import { type TraitsById, traitsById } from "../shared/rules/traits.ts";
+import { subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 
 const sites: Readonly<Record<string, string>> = { cluster: "The cluster", fleet: "The fleet", capacity: "Capacity" };
 

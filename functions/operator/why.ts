@@ -26,22 +26,22 @@ import {
   readJournal,
   runFinished,
 } from "#events";
-import { apiOutageRecord, type MemberState } from "../control-plane/records.ts";
-import { readCrashSummaries } from "../crashes/records.ts";
-import { evictionOf } from "../eviction/why.ts";
-import { demandsIn } from "../fleet/records.ts";
-import { statusOf } from "../fleet/status.ts";
-import { hasClusterAccessProblem } from "../readiness/access.ts";
-import { isFault } from "../readiness/classify.ts";
-import { createPrediction } from "../readiness/predict.ts";
-import type { SurveySources } from "../readiness/survey.ts";
-import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
+import { readCrashSummaries } from "../monitoring/crashes/records.ts";
+import { evictionOf } from "../recovery/controllers/eviction/why.ts";
+import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
+import { statusOf } from "../shared/fleet/status.ts";
+import { readVersions } from "../shared/probes/machine-versions.ts";
+import { apiOutageRecord, type MemberState } from "../shared/records/control-plane.ts";
+import { demandsIn } from "../shared/records/scaling.ts";
 import { failoverOf } from "./failover.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
-import { readVersions } from "./machine-versions.ts";
 import { createObjections } from "./objections.ts";
+import { hasClusterAccessProblem } from "./readiness/access.ts";
+import { isFault } from "./readiness/classify.ts";
+import { createPrediction } from "./readiness/predict.ts";
+import type { SurveySources } from "./readiness/survey.ts";
 import { recoverySummary } from "./recovery-summary.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import { silenceOf, silenceText } from "./silence.ts";

@@ -1,12 +1,12 @@
 import { drillRequested, drillsRequested, explain, listed, neverNeedless, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { coversForceOff, forceOffWish, notPrompted } from "./drill/rules/force-off.ts";
-import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
-import { drillAgreement, type PlannedDrill } from "./fleet/drills.ts";
-import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
-import { previewDrillEach } from "./previews/fleet.ts";
-import type { ForceOffWish } from "./rules/drill.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { drillAgreement, type PlannedDrill } from "../shared/fleet/drills.ts";
+import { previewDrillEach } from "../shared/previews/fleet.ts";
+import type { ForceOffWish } from "../shared/rules/drill.ts";
+import { dispatch, quietPause, untilQuietHoursEnd } from "../shared/steps/dispatch.ts";
+import { coversForceOff, forceOffWish, notPrompted } from "./rules/drill/force-off.ts";
+import { drillsQuestion, planDrills } from "./steps/drill/drill-plan.ts";
 
 /** Drill several machines one at a time, with a single approval. Stops at the first failure. */
 export default defineRunbook(

@@ -1,24 +1,24 @@
 import { type Drill, drillPassed, drillRequested, RefusedError, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { type Agreed, agreeToDrill } from "./drill/steps/agree.ts";
-import { calibrate, withoutUnsentReboot } from "./drill/steps/calibrate.ts";
-import { proveOutlets, type Shown, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
-import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./drill/steps/forced-cycle.ts";
-import { hardwareOf } from "./fleet/drills.ts";
-import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { finishRestart, takingDown } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { cordonAndDrain, takeOutOfService } from "./fragments/drain.ts";
-import { stayOff } from "./fragments/power.ts";
-import { noteBefore, proveReturned } from "./fragments/service.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { switchOn } from "./fragments/switch-on.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
-import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
-import { previewDrill } from "./previews/power.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { hardwareOf } from "../shared/fleet/drills.ts";
+import { previewDrill } from "../shared/previews/power.ts";
+import { probeWhileOff, proveAlive, requireSignOfLife } from "../shared/steps/alive.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { finishRestart, takingDown } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { cordonAndDrain, takeOutOfService } from "../shared/steps/drain.ts";
+import { stayOff } from "../shared/steps/power.ts";
+import { noteBefore, proveReturned } from "../shared/steps/service.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { switchOn } from "../shared/steps/switch-on.ts";
+import { wakeFirst } from "../shared/steps/wake-first.ts";
+import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
+import { type Agreed, agreeToDrill } from "./steps/drill/agree.ts";
+import { calibrate, withoutUnsentReboot } from "./steps/drill/calibrate.ts";
+import { proveOutlets, type Shown, switchOffForDrill } from "./steps/drill/drilled-outlets.ts";
+import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
 
 /**
  * After approval, drain and power-cycle a machine and measure how long that takes, to verify that it can be fenced and comes back. Its

@@ -1,22 +1,22 @@
 import { machineRebootRequested, RefusedError } from "#events";
-import type { Ports } from "./define.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { finishingRestart } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { drain } from "./fragments/drain.ts";
-import { actWhenDrained } from "./fragments/drained.ts";
-import { forfeitLeadership } from "./fragments/etcd.ts";
-import { cordonUnless } from "./fragments/restart.ts";
-import { startedSince } from "./fragments/restarted.ts";
-import { noteSystem, proveReturned } from "./fragments/service.ts";
-import { channelOf } from "./fragments/switch-off.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import { rebootThroughFirmware } from "./fragments/talos-role.ts";
-import { readBootMarker } from "./probes/boot-marker.ts";
-import { type BootSeen, lookAtBoot } from "./probes/start.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { readBootMarker } from "../shared/probes/boot-marker.ts";
+import { type BootSeen, lookAtBoot } from "../shared/probes/start.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { finishingRestart } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { drain } from "../shared/steps/drain.ts";
+import { actWhenDrained } from "../shared/steps/drained.ts";
+import { forfeitLeadership } from "../shared/steps/etcd.ts";
+import { cordonUnless } from "../shared/steps/restart.ts";
+import { startedSince } from "../shared/steps/restarted.ts";
+import { noteSystem, proveReturned } from "../shared/steps/service.ts";
+import { channelOf } from "../shared/steps/switch-off.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { rebootThroughFirmware } from "../shared/steps/talos-role.ts";
 
 /** Drain a machine, reboot it through Talos and its firmware, and check that it returns. Any restart since the request fulfils it. */
 export default defineRunbook(

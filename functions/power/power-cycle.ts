@@ -1,24 +1,24 @@
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { powerCycle, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { finishingRestart } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { takeOutOfService } from "./fragments/drain.ts";
-import { stayOff } from "./fragments/power.ts";
-import { onSince, orUpSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
-import { type Before, noteSystem, proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
-import { restoreIfAsleep } from "./fragments/sleeper.ts";
-import { askIfSwitchedOff, refuseIfOff, switchOff } from "./fragments/switch-off.ts";
-import { switchOn } from "./fragments/switch-on.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
-import { type BootSeen, lookAtBoot } from "./probes/start.ts";
-import type { Agents } from "./rules/journals.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { type BootSeen, lookAtBoot } from "../shared/probes/start.ts";
+import type { Agents } from "../shared/rules/journals.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { probeWhileOff, proveAlive, type WhileOff } from "../shared/steps/alive.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { finishingRestart } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { takeOutOfService } from "../shared/steps/drain.ts";
+import { stayOff } from "../shared/steps/power.ts";
+import { onSince, orUpSince, type StartedSince, startedSince } from "../shared/steps/restarted.ts";
+import { type Before, noteSystem, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
+import { askIfSwitchedOff, refuseIfOff, switchOff } from "../shared/steps/switch-off.ts";
+import { switchOn } from "../shared/steps/switch-on.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 
 /**
  * Power a machine off, confirm that it is off, power it on and verify it. Skips the restart if the machine has already restarted since the

@@ -1,15 +1,15 @@
 import { listed, powerOffRequested, RefusedError } from "#events";
-import { proveGone } from "./fragments/alive.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { takeOutOfService } from "./fragments/drain.ts";
-import { fenceAndLeaveOff, noteKeptPods } from "./fragments/leave-off.ts";
-import { doubtThatOff } from "./fragments/off.ts";
-import { switchOff } from "./fragments/switch-off.ts";
-import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
-import { previewPowerOff } from "./previews/power.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewPowerOff } from "../shared/previews/power.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { proveGone } from "../shared/steps/alive.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { takeOutOfService } from "../shared/steps/drain.ts";
+import { fenceAndLeaveOff, noteKeptPods } from "../shared/steps/leave-off.ts";
+import { doubtThatOff } from "../shared/steps/off.ts";
+import { switchOff } from "../shared/steps/switch-off.ts";
+import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 
 /**
  * Drain a machine and shut it down. The power is forced off only if the request allows it. With `fence`, the machine's pods and volumes are

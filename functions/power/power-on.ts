@@ -1,17 +1,17 @@
 import { powerOnRequested } from "#events";
-import { probeWhileOff, proveAlive } from "./fragments/alive.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { memberHealthy } from "./fragments/joined.ts";
-import { stayOffSince } from "./fragments/power.ts";
-import { noteBefore, proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
-import { restoreIfAsleep } from "./fragments/sleeper.ts";
-import { switchOn } from "./fragments/switch-on.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import { previewStart } from "./previews/power.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewStart } from "../shared/previews/power.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { memberHealthy } from "../shared/steps/joined.ts";
+import { stayOffSince } from "../shared/steps/power.ts";
+import { noteBefore, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
+import { switchOn } from "../shared/steps/switch-on.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 
 /** Power a machine on, verify it and return it to service. */
 export default defineRunbook(

@@ -1,6 +1,6 @@
 import { bmcRestartRequested, RefusedError, TerminalError } from "#events";
-import { checkBmc, flashRefusal, restartBmc } from "./fragments/restart-bmc.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { checkBmc, flashRefusal, restartBmc } from "../shared/steps/restart-bmc.ts";
 
 /** Restart a machine's BMC once, over Redfish or IPMI, and wait until it answers again. The machine keeps running. */
 export default defineRunbook(

@@ -1,7 +1,7 @@
 import { earlyEviction } from "#adapters/cluster/port.ts";
 import { evictedNodeReturned } from "#events";
-import { previewEndEviction } from "./previews/nodes.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewEndEviction } from "../shared/previews/nodes.ts";
 
 /** Remove the cordon of an early eviction from a machine that has returned by itself. Any other cordon stays. */
 export default defineRunbook(

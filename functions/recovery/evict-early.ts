@@ -1,6 +1,6 @@
 import { nodeSilent } from "#events";
-import { confirmSilence, cordonSilent, evictPods, findStatelessPods, reportEviction } from "./eviction/steps/evict.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { confirmSilence, cordonSilent, evictPods, findStatelessPods, reportEviction } from "./steps/evict.ts";
 
 /**
  * Cordon a machine that has been silent for its `evictAfter`, and evict its stateless pods. The power is not touched, and the recovery

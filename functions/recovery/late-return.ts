@@ -1,16 +1,16 @@
 import { milliseconds, nodeRetired, nodeReturnedLate, RefusedError, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { untilCephUnblocks } from "./fragments/ceph-blocklist.ts";
-import { checkRecovered, quarantining } from "./fragments/checks.ts";
-import { proveReturned, uncordon } from "./fragments/service.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { outageAttempts, prefixed } from "./fragments/steps.ts";
-import { inAnyBoot } from "./fragments/takes-pods.ts";
-import { previewLateReturn } from "./previews/nodes.ts";
-import { whyNotReturned } from "./probes/late-return.ts";
-import { defineRunbook } from "./runbook.ts";
-import { finishLateWake } from "./scaling/steps/waking.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewLateReturn } from "../shared/previews/nodes.ts";
+import { whyNotReturned } from "../shared/probes/late-return.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { untilCephUnblocks } from "../shared/steps/ceph-blocklist.ts";
+import { checkRecovered, quarantining } from "../shared/steps/checks.ts";
+import { proveReturned, uncordon } from "../shared/steps/service.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { outageAttempts, prefixed } from "../shared/steps/steps.ts";
+import { inAnyBoot } from "../shared/steps/takes-pods.ts";
+import { finishLateWake } from "../shared/steps/waking.ts";
 
 /**
  * Finish a recovery, wake or restart that timed out, or a recovery that was ended, once its machine is back: verify the machine, and remove

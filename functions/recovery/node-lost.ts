@@ -1,20 +1,20 @@
 import { type Json, nodeLost, nodeReady, nodeRetired, RefusedError, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { finishingRecovery } from "./fragments/bring-back.ts";
-import { checkRecovered, type FinishChecks, uncordonWhenBack } from "./fragments/checks.ts";
-import { stayOff } from "./fragments/power.ts";
-import { type Before, noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
-import { noteLastAgents } from "./fragments/takes-pods.ts";
-import { wakeLost } from "./fragments/wake-only.ts";
-import { unlessProofWasFalse } from "./recovery/steps/false-proof.ts";
-import { type Fenced, fenceLost, withForceOffPrecautions } from "./recovery/steps/fence-lost.ts";
-import { askIfFoundOff, collectEvidence } from "./recovery/steps/lost.ts";
-import { type Loss, verifyLoss } from "./recovery/steps/silence.ts";
-import type { Agents } from "./rules/journals.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import type { Agents } from "../shared/rules/journals.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { finishingRecovery } from "../shared/steps/bring-back.ts";
+import { checkRecovered, type FinishChecks, uncordonWhenBack } from "../shared/steps/checks.ts";
+import { stayOff } from "../shared/steps/power.ts";
+import { type Before, noteBefore, proveReturned, returnToService, uncordon } from "../shared/steps/service.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
+import { noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { wakeLost } from "../shared/steps/wake-only.ts";
+import { unlessProofWasFalse } from "./steps/false-proof.ts";
+import { type Fenced, fenceLost, withForceOffPrecautions } from "./steps/fence-lost.ts";
+import { askIfFoundOff, collectEvidence } from "./steps/lost.ts";
+import { type Loss, verifyLoss } from "./steps/silence.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and

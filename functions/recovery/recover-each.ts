@@ -1,7 +1,7 @@
 import { explain, listed, neverNeedless, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
-import { dispatch } from "./fragments/dispatch.ts";
-import { previewRecoverEach } from "./previews/fleet.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRecoverEach } from "../shared/previews/fleet.ts";
+import { dispatch } from "../shared/steps/dispatch.ts";
 
 /** Recover the selected machines one at a time. Stops at the first failure. */
 export default defineRunbook(

@@ -1,7 +1,7 @@
 import { nodeReady, nodeRetired, recoveryRequested } from "#events";
-import { finishingRecovery } from "./fragments/bring-back.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { finishingRecovery } from "../shared/steps/bring-back.ts";
 import nodeLost from "./node-lost.ts";
-import { defineRunbook } from "./runbook.ts";
 
 /**
  * Recover an unresponsive machine on request, even if a mass failure or a budget blocks the automatic recovery. Works like `node-lost`,

@@ -1,20 +1,20 @@
 import { neverNeedless, RefusedError, reviveRequested, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { disarmEarlier } from "./fragments/arm.ts";
-import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { detachedOrAgreed } from "./fragments/detached.ts";
-import { cordonAndDrain } from "./fragments/drain.ts";
-import { agreeToCut, cutMains } from "./fragments/mains.ts";
-import type { HowToCut } from "./fragments/outlets.ts";
-import { type Before, cordon, noteBefore, orBackInService, proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
-import { restoreIfAsleep } from "./fragments/sleeper.ts";
-import { halt } from "./fragments/switch-off.ts";
-import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
-import { previewRevive } from "./previews/power.ts";
-import { restartBeforeCut, stillSilent } from "./recovery/steps/restart-first.ts";
-import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./recovery/steps/revival.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRevive } from "../shared/previews/power.ts";
+import { disarmEarlier } from "../shared/steps/arm.ts";
+import { finishRestart, noteRevival } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { detachedOrAgreed } from "../shared/steps/detached.ts";
+import { cordonAndDrain } from "../shared/steps/drain.ts";
+import { agreeToCut, cutMains } from "../shared/steps/mains.ts";
+import type { HowToCut } from "../shared/steps/outlets.ts";
+import { type Before, cordon, noteBefore, orBackInService, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
+import { halt } from "../shared/steps/switch-off.ts";
+import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
+import { restartBeforeCut, stillSilent } from "./steps/restart-first.ts";
+import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./steps/revival.ts";
 
 /**
  * Recover a hung BMC: try one restart, then ask for approval to power-cycle the machine's outlets once. A running machine is drained and

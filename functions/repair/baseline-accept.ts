@@ -1,6 +1,6 @@
 import type { BaselineRow } from "#adapters/operator/port.ts";
 import { baselineAccepted, checkRequested, listed } from "#events";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
 
 /** Make what a machine provides now its baseline. A machine that a rollout has left cordoned for the difference is checked again. */
 export default defineRunbook(

@@ -1,15 +1,15 @@
 import type { Check } from "#adapters/checks/port.ts";
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { byNames, requireChecks, requireJobsAllowed, returnChecked, uncordonChecked } from "./fragments/checks.ts";
-import { drain } from "./fragments/drain.ts";
-import { cordon } from "./fragments/service.ts";
-import { agentsInWords, agentsOn } from "./fragments/takes-pods.ts";
-import { requireTalosRunning } from "./fragments/talos-health.ts";
-import { findUnverifiedChange, requireSettingsApplied } from "./fragments/unverified-change.ts";
-import { previewCheck } from "./previews/nodes.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewCheck } from "../shared/previews/nodes.ts";
+import { byNames, requireChecks, requireJobsAllowed, returnChecked, uncordonChecked } from "../shared/steps/checks.ts";
+import { drain } from "../shared/steps/drain.ts";
+import { cordon } from "../shared/steps/service.ts";
+import { agentsInWords, agentsOn } from "../shared/steps/takes-pods.ts";
+import { requireTalosRunning } from "../shared/steps/talos-health.ts";
+import { findUnverifiedChange, requireSettingsApplied } from "../shared/steps/unverified-change.ts";
 
 /**
  * Run a machine's checks on request, regardless of their `when`. The machine is drained for a Job, and stays cordoned if the Job fails. A

@@ -1,10 +1,11 @@
 import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { restartRunAfterBoot } from "./fragments/bring-back.ts";
-import { prefixed } from "./fragments/steps.ts";
-import { inAnyBoot, noteLastAgents } from "./fragments/takes-pods.ts";
-import { previewRepair } from "./previews/repair.ts";
-import { levelText } from "./repair/rules/repair.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRepair } from "../shared/previews/repair.ts";
+import { levelText } from "../shared/rules/repair.ts";
+import { restartRunAfterBoot } from "../shared/steps/bring-back.ts";
+import { prefixed } from "../shared/steps/steps.ts";
+import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 import {
   examineWhenSure,
   failRepair,
@@ -14,9 +15,8 @@ import {
   type Sickness,
   untilRestarted,
   verifyRepair,
-} from "./repair/steps/repair.ts";
-import { tryLevel } from "./repair/steps/repair-levels.ts";
-import { defineRunbook } from "./runbook.ts";
+} from "./steps/repair.ts";
+import { tryLevel } from "./steps/repair-levels.ts";
 
 /**
  * Repair an unhealthy machine, up to the level set in `repair`: restart its failed service, drain and reboot it, then power-cycle it. Each

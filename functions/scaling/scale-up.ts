@@ -1,10 +1,10 @@
 import { listed, milliseconds, orderedBy, RefusedError, scaleUpRequested, wakeRequested } from "#events";
-import { airingCause, requestCause } from "./fleet/records.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { wakeStep } from "./scaling/planner.ts";
-import type { Wake } from "./scaling/port.ts";
-import { cancelTimedWakes, orderTimedWake } from "./scaling/steps/timed-wake.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import type { Wake } from "../shared/ports/capacity.ts";
+import { airingCause, requestCause } from "../shared/records/scaling.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { wakeStep } from "./planner/planner.ts";
+import { cancelTimedWakes, orderTimedWake } from "./steps/timed-wake.ts";
 
 const orderFor = ({ causes, machine, why }: Wake) => ({
   machine,

@@ -1,26 +1,17 @@
 import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { type Step, sleepRequested } from "#events";
-import type { Ports } from "./define.ts";
-import { staysAwake } from "./fleet/fleet.ts";
-import { completeCut } from "./fragments/bring-back.ts";
-import { untilDetached } from "./fragments/detached.ts";
-import { cutMains } from "./fragments/mains.ts";
-import { cordon, uncordon } from "./fragments/service.ts";
-import { outageAttempts } from "./fragments/steps.ts";
-import { shutdownTime } from "./fragments/switch-off.ts";
-import { previewSleep } from "./previews/power.ts";
-import { hasOnlyOutlets } from "./rules/mains.ts";
-import { defineRunbook } from "./runbook.ts";
-import {
-  evict,
-  finishSleep,
-  noteOff,
-  orStayAwake,
-  requireMaySleep,
-  requireUnneeded,
-  save,
-  shutDown,
-} from "./scaling/steps/falling-asleep.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { staysAwake } from "../shared/fleet/fleet.ts";
+import { previewSleep } from "../shared/previews/power.ts";
+import { hasOnlyOutlets } from "../shared/rules/mains.ts";
+import { completeCut } from "../shared/steps/bring-back.ts";
+import { untilDetached } from "../shared/steps/detached.ts";
+import { cutMains } from "../shared/steps/mains.ts";
+import { cordon, uncordon } from "../shared/steps/service.ts";
+import { outageAttempts } from "../shared/steps/steps.ts";
+import { shutdownTime } from "../shared/steps/switch-off.ts";
+import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./steps/falling-asleep.ts";
 
 const isAsleep = async (machine: string, { capacity }: Ports): Promise<boolean> => (await capacity.of(machine)).entry.asleep === true;
 

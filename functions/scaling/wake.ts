@@ -1,11 +1,11 @@
 import { milliseconds, wakeRequested } from "#events";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { isColdStart } from "./fragments/cold-start.ts";
-import { uncordon } from "./fragments/service.ts";
-import { requireTalosRunning } from "./fragments/talos-health.ts";
-import { previewWake } from "./previews/power.ts";
-import { defineRunbook } from "./runbook.ts";
-import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewWake } from "../shared/previews/power.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { isColdStart } from "../shared/steps/cold-start.ts";
+import { uncordon } from "../shared/steps/service.ts";
+import { requireTalosRunning } from "../shared/steps/talos-health.ts";
+import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "../shared/steps/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, power it on, check that its system and GPUs are unchanged, and uncordon it. A machine that

@@ -10,7 +10,7 @@ import type {
   Target,
 } from "#adapters/machineconfig/port.ts";
 import { factoryInstaller, LightsoutError, memoize, present, publicFactory, versionPlaceholder } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../shared/define/define.ts";
 
 type PublicConfigs = PublicPorts["configs"];
 

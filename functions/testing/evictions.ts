@@ -1,7 +1,7 @@
 import { type Cluster, hasEvictionCordon, type OwnedPod, type PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { Evictions } from "../eviction/port.ts";
-import type { MachineRestrictions } from "../fleet/restrictions.ts";
+import type { MachineRestrictions } from "../shared/fleet/restrictions.ts";
+import type { Evictions } from "../shared/ports/evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 

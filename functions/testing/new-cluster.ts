@@ -1,7 +1,7 @@
 import type { Kubeconfig } from "#adapters/cluster/port.ts";
 import type { Cni } from "#adapters/cni/port.ts";
 import { LightsoutError } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../shared/define/define.ts";
 
 type PublicKubeconfig = PublicPorts["kubeconfig"];
 

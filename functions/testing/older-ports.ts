@@ -1,6 +1,6 @@
 // A site's test may pass handwritten ports that were made for an earlier release. Such ports lack newer members that the runbooks require.
 import { type FunctionSpec, UnsupportedError } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../shared/define/define.ts";
 
 const nothing = async (): Promise<undefined> => undefined;
 

@@ -1,11 +1,11 @@
 import type { FunctionSpec } from "#events";
 import * as core from "../../events/testing/mod.ts";
-import machineReboot from "../machine-reboot.ts";
-import powerCycle from "../power-cycle.ts";
-import powerOff from "../power-off.ts";
-import powerOn from "../power-on.ts";
-import { isRunbook } from "../rules/traits.ts";
-import wake from "../wake.ts";
+import machineReboot from "../power/machine-reboot.ts";
+import powerCycle from "../power/power-cycle.ts";
+import powerOff from "../power/power-off.ts";
+import powerOn from "../power/power-on.ts";
+import wake from "../scaling/wake.ts";
+import { isRunbook } from "../shared/rules/traits.ts";
 import { acceptingOlderPorts } from "./older-ports.ts";
 
 /**

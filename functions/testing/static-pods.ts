@@ -1,5 +1,5 @@
 import type { Talos } from "#adapters/os/port.ts";
-import { serverComponents } from "../upgrade/rules/kubernetes-path.ts";
+import { serverComponents } from "../shared/rules/upgrade/kubernetes-path.ts";
 import { lineOf } from "./configs.ts";
 import type { FakeSystem } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";

@@ -1,10 +1,10 @@
 import { componentUpgradeRequested } from "#events";
-import { noteBaseline, requireBaseline } from "./fragments/baseline.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
-import { defineRunbook } from "./runbook.ts";
-import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./upgrade/steps/component.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { noteBaseline, requireBaseline } from "../shared/steps/baseline.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { wakeFirst } from "../shared/steps/wake-first.ts";
+import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./steps/component.ts";
 
 /**
  * Bring one Kubernetes component on one machine to a version: change the machine's configuration without a reboot, then check what runs.

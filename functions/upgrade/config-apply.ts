@@ -1,25 +1,25 @@
 import { configApplyRequested, driftCheckRequested, listed, type Step } from "#events";
-import type { Ports } from "./define.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { checkBeforeChange, checkInService, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
-import { cordonAndDrain } from "./fragments/drain.ts";
-import { orBackInService } from "./fragments/service.ts";
-import { noteSleep } from "./fragments/sleeper.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
-import { previewConfigApply } from "./previews/changes.ts";
-import { readUnapplied } from "./probes/kernel-settings.ts";
-import { storeStep, unappliedStep } from "./rules/journals.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { stage } from "./upgrade/steps/apply-config.ts";
-import { type ConfigChange, cannotApply, digestOf, readChange } from "./upgrade/steps/config-change.ts";
-import { correct } from "./upgrade/steps/config-correction.ts";
-import { flawOf } from "./upgrade/steps/config-health.ts";
-import { type Applying, tryThenKeep, untilTrialsEnd } from "./upgrade/steps/config-trial.ts";
-import { finishOwnChange } from "./upgrade/steps/finish-upgrade.ts";
-import { cycledText } from "./upgrade/steps/hung-reboot.ts";
-import { keepPrevious, restartInto } from "./upgrade/steps/restart-into.ts";
-import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewConfigApply } from "../shared/previews/changes.ts";
+import { readUnapplied } from "../shared/probes/kernel-settings.ts";
+import { storeStep, unappliedStep } from "../shared/rules/journals.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { checkBeforeChange, checkInService, checkWhenDrained, returnChecked } from "../shared/steps/checks.ts";
+import { cordonAndDrain } from "../shared/steps/drain.ts";
+import { orBackInService } from "../shared/steps/service.ts";
+import { noteSleep } from "../shared/steps/sleeper.ts";
+import { wakeFirst } from "../shared/steps/wake-first.ts";
+import { stage } from "./steps/apply-config.ts";
+import { type ConfigChange, cannotApply, digestOf, readChange } from "./steps/config-change.ts";
+import { correct } from "./steps/config-correction.ts";
+import { flawOf } from "./steps/config-health.ts";
+import { type Applying, tryThenKeep, untilTrialsEnd } from "./steps/config-trial.ts";
+import { finishOwnChange } from "./steps/finish-upgrade.ts";
+import { cycledText } from "./steps/hung-reboot.ts";
+import { keepPrevious, restartInto } from "./steps/restart-into.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
 
 /** Apply a rollout's configuration to one machine. Uses Talos's try mode first where possible, and drains only before a reboot. */
 export default defineRunbook(

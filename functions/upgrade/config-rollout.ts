@@ -1,13 +1,13 @@
 import { configRolloutRequested, neverNeedless, orderedBy } from "#events";
-import { machinesIn } from "./fragments/rollout-plan.ts";
-import { previewConfigRollout } from "./previews/fleet.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { subjects } from "./upgrade/rules/rollout-plan.ts";
-import { digestOf, runningFingerprint } from "./upgrade/steps/config-change.ts";
-import { needsBootTest, planConfigRollout, questionOf } from "./upgrade/steps/config-plan.ts";
-import { untilTrialsEnd } from "./upgrade/steps/config-trial.ts";
-import { rollOut } from "./upgrade/steps/rollout.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewConfigRollout } from "../shared/previews/fleet.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { machinesIn } from "../shared/steps/rollout-plan.ts";
+import { digestOf, runningFingerprint } from "./steps/config-change.ts";
+import { needsBootTest, planConfigRollout, questionOf } from "./steps/config-plan.ts";
+import { untilTrialsEnd } from "./steps/config-trial.ts";
+import { rollOut } from "./steps/rollout.ts";
 
 const subject = subjects["config-rollout"];
 

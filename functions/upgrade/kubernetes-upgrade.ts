@@ -1,9 +1,9 @@
 import { componentUpgradeRequested, kubernetesUpgradeRequested, listed, neverNeedless } from "#events";
-import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./fragments/dispatch.ts";
-import { previewKubernetesUpgrade } from "./previews/fleet.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./upgrade/steps/kubernetes.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewKubernetesUpgrade } from "../shared/previews/fleet.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "../shared/steps/dispatch.ts";
+import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./steps/kubernetes.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at

@@ -1,14 +1,14 @@
 import { listed, neverNeedless, rolloutRequested } from "#events";
-import type { Ports } from "./define.ts";
-import { canariesText, cycleText, paceText, planRollout } from "./fragments/rollout-plan.ts";
-import { changesText } from "./fragments/system-question.ts";
-import { previewRollout } from "./previews/fleet.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { type RolloutPlan, subjects } from "./upgrade/rules/rollout-plan.ts";
-import { runningAnywhere } from "./upgrade/steps/moved.ts";
-import { rollOut } from "./upgrade/steps/rollout.ts";
-import { examineForRollout } from "./upgrade/steps/upgrade-plan.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewRollout } from "../shared/previews/fleet.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { type RolloutPlan, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { canariesText, cycleText, paceText, planRollout } from "../shared/steps/rollout-plan.ts";
+import { changesText } from "../shared/steps/system-question.ts";
+import { runningAnywhere } from "./steps/moved.ts";
+import { rollOut } from "./steps/rollout.ts";
+import { examineForRollout } from "./steps/upgrade-plan.ts";
 
 const subject = subjects.rollout;
 

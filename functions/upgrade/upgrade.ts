@@ -1,23 +1,23 @@
 import { type Step, upgradeRequested } from "#events";
-import type { Ports } from "./define.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { checkBeforeChange, checkWhenDrained, type Proof, returnChecked } from "./fragments/checks.ts";
-import { cordonAndDrain } from "./fragments/drain.ts";
-import { forfeitLeadership } from "./fragments/etcd.ts";
-import { uncordon, untaint } from "./fragments/service.ts";
-import type { Taken } from "./fragments/snapshot.ts";
-import { failIfMisconfigured } from "./fragments/talos-health.ts";
-import { previewUpgrade } from "./previews/changes.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
-import { finishUpgrade, noteProvenSystem, notStartedCold } from "./upgrade/steps/finish-upgrade.ts";
-import { cycledText } from "./upgrade/steps/hung-reboot.ts";
-import { movedText } from "./upgrade/steps/moved.ts";
-import { startNewSystem } from "./upgrade/steps/new-system.ts";
-import { reportRollback, waitForRollback } from "./upgrade/steps/rollback.ts";
-import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
-import { type Outcome, requireServing, requireUpgraded, type Started, waitForOutcome } from "./upgrade/steps/upgrade.ts";
-import { type UpgradePlan, wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewUpgrade } from "../shared/previews/changes.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { checkBeforeChange, checkWhenDrained, type Proof, returnChecked } from "../shared/steps/checks.ts";
+import { cordonAndDrain } from "../shared/steps/drain.ts";
+import { forfeitLeadership } from "../shared/steps/etcd.ts";
+import { uncordon, untaint } from "../shared/steps/service.ts";
+import type { Taken } from "../shared/steps/snapshot.ts";
+import { failIfMisconfigured } from "../shared/steps/talos-health.ts";
+import { finishUpgrade, noteProvenSystem, notStartedCold } from "./steps/finish-upgrade.ts";
+import { cycledText } from "./steps/hung-reboot.ts";
+import { movedText } from "./steps/moved.ts";
+import { startNewSystem } from "./steps/new-system.ts";
+import { reportRollback, waitForRollback } from "./steps/rollback.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
+import { type Outcome, requireServing, requireUpgraded, type Started, waitForOutcome } from "./steps/upgrade.ts";
+import { type UpgradePlan, wakeAndPlan } from "./steps/upgrade-plan.ts";
 
 /** Upgrade Talos on one machine: drain it, install the new version beside the running one, reboot and verify it. */
 export default defineRunbook(

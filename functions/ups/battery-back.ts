@@ -1,16 +1,16 @@
 import { batteryBackRequested, nodeReady, type Step, TerminalError } from "#events";
-import type { Ports } from "./define.ts";
-import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "./fragments/alive.ts";
-import { clearNextStart } from "./fragments/boot.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { uncordonWhenBack } from "./fragments/checks.ts";
-import { restoreMains } from "./fragments/outlets.ts";
-import { stayOffSince } from "./fragments/power.ts";
-import { proveReturned, untilTheClusterAnswers } from "./fragments/service.ts";
-import { switchOn } from "./fragments/switch-on.ts";
-import { previewStart } from "./previews/power.ts";
-import { passive } from "./rules/traits.ts";
-import { defineRunbook } from "./runbook.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewStart } from "../shared/previews/power.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
+import { clearNextStart } from "../shared/steps/boot.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { restoreMains } from "../shared/steps/outlets.ts";
+import { stayOffSince } from "../shared/steps/power.ts";
+import { proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { switchOn } from "../shared/steps/switch-on.ts";
 
 /** Power on and verify a machine that was shut down to save battery. Until then it is not treated as failed. */
 export default defineRunbook(

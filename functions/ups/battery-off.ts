@@ -1,19 +1,19 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, type Step, withTimeout } from "#events";
-import type { Ports } from "./define.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { doubtThatOff } from "./fragments/off.ts";
-import { switchOutletsOff } from "./fragments/outlets.ts";
-import { forceOff, gracefulOff } from "./fragments/power.ts";
-import { scales } from "./fragments/sleeper.ts";
-import { haltOs, lacksAgent, shutdownTime, whoShutsDown } from "./fragments/switch-off.ts";
-import { shutdownOs } from "./fragments/talos.ts";
-import { unprovenNow } from "./probes/mains.ts";
-import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
-import { passive } from "./rules/traits.ts";
-import { needsAgent, wakesOnly } from "./rules/ways.ts";
-import { defineRunbook } from "./runbook.ts";
-import { noteWakeUndone } from "./scaling/steps/falling-asleep.ts";
+import { noteWakeUndone } from "../scaling/steps/falling-asleep.ts";
+import type { Ports } from "../shared/define/define.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { unprovenNow } from "../shared/probes/mains.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "../shared/rules/mains.ts";
+import { passive } from "../shared/rules/traits.ts";
+import { needsAgent, wakesOnly } from "../shared/rules/ways.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { doubtThatOff } from "../shared/steps/off.ts";
+import { switchOutletsOff } from "../shared/steps/outlets.ts";
+import { forceOff, gracefulOff } from "../shared/steps/power.ts";
+import { scales } from "../shared/steps/sleeper.ts";
+import { haltOs, lacksAgent, shutdownTime, whoShutsDown } from "../shared/steps/switch-off.ts";
+import { shutdownOs } from "../shared/steps/talos.ts";
 
 /**
  * Shut a machine down before the UPS battery is empty. Tries Talos, then the power button, then a forced power-off. Does not drain or ask

@@ -1,9 +1,9 @@
 import { coldStartRequested, listed, TerminalError } from "#events";
-import { beginningAnew } from "./fragments/bring-back.ts";
-import { allBack, approvePlan, etcdServes, findNotStarted, startStage, waitForStage, wakeSleepers } from "./fragments/cold-start.ts";
-import { planColdStart } from "./fragments/cold-start-plan.ts";
-import { previewColdStart } from "./previews/fleet.ts";
-import { defineRunbook } from "./runbook.ts";
+import { defineRunbook } from "../shared/define/runbook.ts";
+import { previewColdStart } from "../shared/previews/fleet.ts";
+import { beginningAnew } from "../shared/steps/bring-back.ts";
+import { allBack, approvePlan, etcdServes, findNotStarted, startStage, waitForStage, wakeSleepers } from "../shared/steps/cold-start.ts";
+import { planColdStart } from "../shared/steps/cold-start-plan.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
 export default defineRunbook(

@@ -1,4 +1,4 @@
-import { failures, goalMs, measureEviction } from "#test/functions/eviction/failover.ts";
+import { failures, goalMs, measureEviction } from "#test/functions/recovery/eviction/failover.ts";
 
 /** The time from a machine's failure until a Deployment's pod is replaced, in fake time. `goal` is the worst time as a share of the goal. */
 export async function evict(): Promise<Record<string, number>> {

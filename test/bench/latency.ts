@@ -20,9 +20,9 @@ import {
   type Stop,
   systemClock,
 } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import { powerOn } from "#functions/fragments/power.ts";
 import { createEventFeed } from "#functions/operator/feed.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { powerOn } from "#functions/shared/steps/power.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { startNatsServer } from "#test/peers/nats-server.ts";

@@ -1,8 +1,8 @@
 import { createMemoryStore, dayMs, systemClock } from "#events";
-import { createFleetPicture } from "#events/fleet-picture.ts";
-import { readReport } from "#functions/outages/report.ts";
+import { createFleetPicture } from "#events/state/fleet-picture.ts";
+import { readReport } from "#functions/monitoring/outages/report.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
-import { writeHistory } from "../functions/outages/history.ts";
+import { writeHistory } from "../functions/monitoring/outages/history.ts";
 
 const machines = Array.from({ length: 1000 }, (_, index) => `m-${index}`);
 const rounds = 5;

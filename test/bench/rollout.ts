@@ -1,8 +1,8 @@
 import { approvalRequested, createMemoryStore } from "#events";
-import rolloutFunction from "#functions/rollout.ts";
-import type { MaxUnavailable } from "#functions/rules/policy.ts";
+import type { MaxUnavailable } from "#functions/shared/rules/policy.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
+import rolloutFunction from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { assemble } from "#test/functions/assemble.ts";
 
 /** Upgrades this many fake workers in fake time, with every guard. Returns how long that took, and the real time for each machine. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { createWorker, defineEvent, type EventStore, type Json, type RuntimeLog, stableId, systemClock } from "#events";
-import { defineFunction } from "#functions/define.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
 import { onEachStore } from "./stores.ts";
 
 const asked = defineEvent("bench-asked", { origin: "external", schema: z.object({ n: z.number() }), key: (data) => `k${data.n}` });

@@ -17,8 +17,8 @@ import {
   type Worker,
 } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
-import { defineFunction } from "#functions/define.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { type BadLine, createBadConnections, createBadDatagrams, goodLine } from "#test/lab/bad-line.ts";
 import { createHost, type Host } from "#test/lab/host.ts";

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { isDistrusted, minuteMs, powerReadSince, powerRecord } from "#events";
-import { createFlashes } from "#functions/firmware/records.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { hindranceRecord } from "#functions/readiness/records.ts";
+import { hindranceRecord } from "#functions/operator/readiness/records.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
 import { installBeside } from "#functions/testing/system.ts";
 import { only, startControllers } from "../functions/controllers.ts";
 import { startRig } from "../functions/rig.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sealsToTpm } from "#adapters/machineconfig/effects.ts";
 import { parseConfig } from "#config/load.ts";
-import { declaredFor, typedSettings } from "#functions/firmware/rules/declared.ts";
+import { declaredFor, typedSettings } from "#functions/shared/rules/firmware/declared.ts";
 
 const sha256 = "ab".repeat(32);
 const read = (ofPool: string, own = "{}") =>

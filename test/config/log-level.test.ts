@@ -3,7 +3,7 @@ import { createClient } from "#adapters/chat/request.ts";
 import { atLevel } from "#config/serve/log-level.ts";
 import { tracePort } from "#config/wire/trace.ts";
 import { systemClock } from "#events";
-import { debug } from "#events/debug.ts";
+import { debug } from "#events/util/debug.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 
 function logAt(level) {

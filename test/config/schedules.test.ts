@@ -4,7 +4,7 @@ import { readCron } from "#config/schema/cron.ts";
 import { schedulesController, schedulesOf } from "#config/wire/schedules.ts";
 import { createMemoryStore, createWorker, etcdSnapshotRequested, type Incoming, runController, stableId } from "#events";
 import { createFakeTime, type FakeTime } from "#events/testing/mod.ts";
-import { defineFunction } from "#functions/define.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
 import { editorErrors } from "./editor.ts";
 
 const at = (text: string) => Date.parse(text);

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { type ActVerb, type Clock, type Permit, systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { adjustableClock } from "#test/lab/adjustable-clock.ts";
 import { type Peer, startDroppingPeers, startStalledPeer, type Wire } from "./silent-peers.ts";
 

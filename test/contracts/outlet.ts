@@ -4,7 +4,7 @@ import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import { parseConfig } from "#config/load.ts";
 import { createMains } from "#config/wire/powers.ts";
 import { type ActVerb, effectOf, GateClosedError, type Permit, systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { permitFor } from "#test/adapters/power/ipmi/rig.ts";
 import { codeOf, failure } from "./power/rig.ts";
 

@@ -5,7 +5,7 @@ import { createKubernetesCluster, manifestOf, permissions } from "#adapters/clus
 import { jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";
 import { createStorage } from "#adapters/storage/mod.ts";
 import { systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";

@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { type Checker, SignatureKind, SymbolFlags, type Symbol as TypeSymbol } from "typescript/unstable/sync";
 import { builtinEvents } from "#events";
-import { portNames } from "#functions/define.ts";
 import * as lightsout from "#functions/mod.ts";
+import { portNames } from "#functions/shared/define/define.ts";
 import { withExports } from "#test/releases/types.ts";
 import { code, table } from "./markdown.ts";
 import { root } from "./pages.ts";

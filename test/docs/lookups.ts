@@ -1,6 +1,6 @@
 import { bootSettings } from "#adapters/machineconfig/effects.ts";
 import { otherNames } from "#config/schema/csv-columns.ts";
-import { remedies, xidEntry, xidName, xidSource } from "#functions/gpus/rules/xids.ts";
+import { remedies, xidEntry, xidName, xidSource } from "#functions/shared/rules/gpus/xids.ts";
 import { transcriptTable } from "#test/hardware/table.ts";
 import { code, table } from "./markdown.ts";
 

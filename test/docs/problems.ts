@@ -1,5 +1,5 @@
-import { helpSections, type ProblemHelp } from "#events/attention/help/mod.ts";
-import { diagnosisMeanings } from "#functions/diagnosis/codes.ts";
+import { helpSections, type ProblemHelp } from "#events/problems/help/mod.ts";
+import { diagnosisMeanings } from "#functions/repair/controllers/diagnosis/codes.ts";
 import { code, table } from "./markdown.ts";
 
 /** The troubleshooting entries as Markdown. Each kind is a heading, so that pages can link to it. */

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, test } from "vitest";
-import { lossTimers } from "#functions/recovery/watched.ts";
+import { lossTimers } from "#functions/recovery/controllers/watched.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
 const off = { action: "off", reason: "a test" };

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import type { FunctionSpec } from "#events";
-import rebuild from "#functions/rebuild.ts";
+import rebuild from "#functions/install/rebuild.ts";
 import type { FakeMachine, FakeMachineOptions } from "#functions/testing/mod.ts";
 import { type Rig, startRig, untouched } from "./rig.ts";
 

@@ -1,7 +1,7 @@
 import { parseConfig } from "#config/load.ts";
 import { startWatchers } from "#config/wire/start-watchers.ts";
 import type { Controller, Stop, Worker } from "#events";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { guardsOf } from "./assemble.ts";
 
 const defaults = parseConfig("{ site: test, grace: 40s, machines: [{ name: any }] }", {

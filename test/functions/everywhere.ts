@@ -8,9 +8,9 @@ import {
   type FunctionSpec,
   type Worker,
 } from "#events";
-import { createIncidents } from "#events/incidents.ts";
-import { createLedger } from "#events/ledger.ts";
-import type { Evidence } from "#functions/recovery/evidence.ts";
+import { createIncidents } from "#events/state/incidents.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import type { Evidence } from "#functions/shared/fleet/loss-evidence.ts";
 import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
 import { type BmcFaults, crashEverywhere, createFakeWorld, type FakeWorld, type History, type Point } from "#functions/testing/mod.ts";
 import { guardsOf } from "./rig.ts";

@@ -1,13 +1,13 @@
 import { onTestFinished } from "vitest";
 import { createWorker, type EventDefinition, type FunctionSpec } from "#events";
-import { createRuns } from "#events/runs.ts";
-import { createSettings } from "#events/settings.ts";
-import type { Ports } from "#functions/define.ts";
-import { createChildRuns } from "#functions/fleet/child-runs.ts";
-import { createDrills } from "#functions/fleet/drills.ts";
-import { createHistory } from "#functions/fleet/history.ts";
-import { createRestrictions } from "#functions/fleet/restrictions.ts";
-import { createPrecedence } from "#functions/rules/precedence.ts";
+import { createRuns } from "#events/runs/runs.ts";
+import { createSettings } from "#events/state/settings.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import { createDrills } from "#functions/shared/fleet/drills.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
+import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { guardsOf, type Rig } from "./rig.ts";
 
 /**

@@ -9,12 +9,12 @@ import {
   readJournal,
   type Worker,
 } from "#events";
-import type { Ports } from "#functions/define.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import type { Policy } from "#functions/rules/policy.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import type { Policy } from "#functions/shared/rules/policy.ts";
 import {
   createFakeTime,
   createFakeWorld,

@@ -1,5 +1,5 @@
 import type { EventStore } from "#events";
-import { healthRecord } from "#functions/diagnosis/records.ts";
+import { healthRecord } from "#functions/shared/records/diagnosis.ts";
 import type { FakeWorld, SicknessKind, SicknessOptions } from "#functions/testing/mod.ts";
 
 /** Makes a machine sick, and records it as the watcher of diagnoses would have. For tests that run no watchers. */

@@ -7,7 +7,7 @@ import { composeMachineConfig } from "#adapters/machineconfig/mod.ts";
 import { createArms, createAssets, createNetboot, createProfile } from "#adapters/netboot/mod.ts";
 import { createTalos } from "#adapters/os/talos/mod.ts";
 import { type ActVerb, createMemoryStore } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { createRack, type Rack, type RackMachine } from "./rack.ts";
 import { readLabConfig } from "./talos-config.ts";
 

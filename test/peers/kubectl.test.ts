@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import { scaledClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";

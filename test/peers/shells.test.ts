@@ -11,7 +11,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { readWords } from "#adapters/cli/typed-line.ts";
 import { shellWord } from "#events";
 import { releaseHold } from "#events/attention/advice.ts";
-import { commandText } from "#events/attention/command.ts";
+import { commandText } from "#events/problems/command.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { peer } from "./peer.ts";
 

@@ -9,7 +9,7 @@ import type { Power } from "#adapters/power/port.ts";
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";
 import type { RedfishOptions } from "#adapters/power/redfish/session.ts";
 import { type ActVerb, type Permit, systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import type { PowerRig } from "#test/contracts/power/rig.ts";
 import { powerContract } from "#test/contracts/power.ts";
 import type { HostAction } from "#test/lab/host.ts";

@@ -22,7 +22,7 @@ export const exceptions: Readonly<Record<string, readonly Exception[]>> = {
     { step: "`npm start`" },
     { step: "`GET /v1/dead`" },
     { step: "`GET /v1/machines`" },
-    // 0.2.0 reads fields of this result, and a value with fields is never `===` a string. See functions/compat/old-result.ts.
+    // 0.2.0 reads fields of this result, and a value with fields is never `===` a string. See functions/shared/define/compat/old-result.ts.
     { step: "`takeOutOfService`", seen: ["exports", /^lightsout: takeOutOfService\(\)$/] },
     // Both releases give `testRun` their guards in the same form, and a loop gets either names or pairs.
     { step: "`intent.approved`" },

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import drill from "#functions/drill.ts";
+import drill from "#functions/power/drill.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { assemble } from "../functions/assemble.ts";
 import { question } from "../functions/reload.ts";

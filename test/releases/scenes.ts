@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { defineEvent, type Entry, type FunctionSpec } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 
 /** A run that a release leaves open. */

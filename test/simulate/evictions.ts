@@ -1,5 +1,5 @@
 import type { Config } from "#config/schema/schema.ts";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import type { Happening, Kind } from "./happenings.ts";

@@ -1,6 +1,6 @@
 import type { Config } from "#config/schema/schema.ts";
 import type { EventStore } from "#events";
-import { createEvidence } from "#functions/recovery/evidence.ts";
+import { createEvidence } from "#functions/shared/fleet/loss-evidence.ts";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import type { Happening, Kind } from "./happenings.ts";

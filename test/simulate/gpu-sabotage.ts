@@ -1,5 +1,5 @@
 import type { Step } from "#events";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";

@@ -32,14 +32,14 @@ import {
   type Worker,
   withinOr,
 } from "#events";
-import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
 import { withEvictAfter } from "./evictions.ts";
 import { withCutRestarting } from "./fast-paths.ts";
 import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
-import "#functions/ups/controller.ts";
+import "#functions/ups/controllers/controller.ts";
 import { alertmanager } from "./alerts.ts";
 import { withFirmware } from "./firmware-site.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";

@@ -2,7 +2,7 @@ import type { Config } from "#config/schema/schema.ts";
 import { checkRequested, upgradeRequested } from "#events";
 import { passingChecks } from "#functions/testing/checks.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
-import { database, load } from "#test/functions/checks.ts";
+import { database, load } from "#test/functions/repair/checks/checks.ts";
 import type { Kind } from "./happenings.ts";
 import type { periodicInvariants, requestInvariants } from "./invariants.ts";
 import { answer } from "./people.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { FunctionSpec } from "#events";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { happening } from "./kept.ts";
 import { type History, simulate } from "./simulation.ts";
 

@@ -1,7 +1,7 @@
 import { type FunctionSpec, type Guard, nodeLost, type Step } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
-import { wait } from "#functions/rules/verdict.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { wait } from "#functions/shared/rules/verdict.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";

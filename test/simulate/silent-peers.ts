@@ -1,5 +1,5 @@
 import { type Clock, DeviceError } from "#events";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 
 /** How long a caller waits for a peer that drops its packets, by the error that the fake throws at once. */
 const timeoutsMs: Readonly<Record<string, number>> = {

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { scaledClock } from "#events/clock.ts";
+import { scaledClock } from "#events/util/clock.ts";
 import { createRack } from "#test/lab/rack.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
 import { readOptions } from "./options.ts";

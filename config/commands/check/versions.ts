@@ -1,7 +1,7 @@
 import type { ConfigProblem } from "#adapters/machineconfig/mod.ts";
 import { minorOf } from "#events";
-import { isOlderMinor, isTooOld, oldestOf } from "#functions/upgrade/rules/kubernetes-path.ts";
-import { isNewerThanKnown, kubernetesOf } from "#functions/upgrade/rules/upgrade-path.ts";
+import { isOlderMinor, isTooOld, oldestOf } from "#functions/shared/rules/upgrade/kubernetes-path.ts";
+import { isNewerThanKnown, kubernetesOf } from "#functions/shared/rules/upgrade/upgrade-path.ts";
 import type { MachineConfig } from "../../schema/schema.ts";
 
 /** Returns a function that checks whether a machine's declared versions fit each other, and those of the control planes. */

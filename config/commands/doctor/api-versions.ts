@@ -1,5 +1,5 @@
 import type { FunctionSpec } from "#events";
-import { countUnclearResults, guessedOldResult } from "#functions/compat/old-result.ts";
+import { countUnclearResults, guessedOldResult } from "#functions/shared/define/compat/old-result.ts";
 import { readSources } from "../../wire/function-sources.ts";
 import { type Finding, ok, warning } from "./check.ts";
 

@@ -1,6 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { controlPlanesOf } from "#functions/probes/etcd-picture.ts";
-import { memberNameOf } from "#functions/rules/etcd.ts";
+import { controlPlanesOf } from "#functions/shared/probes/etcd-picture.ts";
+import { memberNameOf } from "#functions/shared/rules/etcd.ts";
 import type { Config } from "../../schema/schema.ts";
 import { addressesOf, openEtcd } from "../../wire/os.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";

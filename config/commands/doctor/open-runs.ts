@@ -9,7 +9,7 @@ import {
   runText,
   type StoreReader,
 } from "#events";
-import { type Outlook, outlookOf } from "#functions/fragments/make-safe.ts";
+import { type Outlook, outlookOf } from "#functions/shared/steps/make-safe.ts";
 import { withSiteFunctions } from "../../isolation/loader.ts";
 import type { Config } from "../../schema/schema.ts";
 import { openReader } from "../../wire/stores.ts";

@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { listed } from "#events";
-import { neverSleeps } from "#functions/fleet/fleet.ts";
+import { neverSleeps } from "#functions/shared/fleet/fleet.ts";
 import type { Config } from "../../schema/schema.ts";
 import { hasTls } from "../../wire/api-certificate.ts";
 import { policyOf } from "../../wire/policy.ts";

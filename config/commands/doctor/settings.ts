@@ -1,6 +1,6 @@
 import { listed, milliseconds } from "#events";
-import { shortGrace } from "#functions/recovery/grace.ts";
-import { cycleOf } from "#functions/repair/rules/repair.ts";
+import { shortGrace } from "#functions/recovery/controllers/grace.ts";
+import { cycleOf } from "#functions/shared/rules/repair.ts";
 import type { Config } from "../../schema/schema.ts";
 import { extensionForm } from "../../schema/schematic.ts";
 import { machinesOf } from "../../wire/machines.ts";

@@ -1,7 +1,7 @@
 import type { TalosMachines } from "#adapters/os/port.ts";
 import { shellWord } from "#events";
-import { readTalosHealth } from "#functions/probes/talos-health.ts";
-import { correctionAdvice, misconfigurationOf, talosFault } from "#functions/rules/talos-health.ts";
+import { readTalosHealth } from "#functions/shared/probes/talos-health.ts";
+import { correctionAdvice, misconfigurationOf, talosFault } from "#functions/shared/rules/talos-health.ts";
 import type { MachineConfig } from "../../schema/schema.ts";
 import { type Finding, failure, findings, ok } from "./check.ts";
 

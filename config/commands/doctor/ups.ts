@@ -1,9 +1,9 @@
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
-import type { Supply } from "#functions/fleet/supplies.ts";
-import { readingText } from "#functions/ups/rules/battery.ts";
-import { faultsOf } from "#functions/ups/rules/ups-faults.ts";
-import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/ups/rules/ups-status.ts";
+import type { Supply } from "#functions/shared/fleet/supplies.ts";
+import { readingText } from "#functions/shared/rules/ups/battery.ts";
+import { faultsOf } from "#functions/shared/rules/ups/ups-faults.ts";
+import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/shared/rules/ups/ups-status.ts";
 import type { Config, MachineConfig } from "../../schema/schema.ts";
 import { openSupplies } from "../../wire/powers.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";

@@ -14,7 +14,7 @@ import {
   serialsIn,
   UnsupportedError,
 } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 
 /** The BMC under test. */
 export interface Subject {

@@ -1,10 +1,10 @@
 // What the child does for the server: it imports the site's files, describes their functions, and calls their code.
 import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, present, type StoredCloudEvent } from "#events";
-import { parseEvent, upcast } from "#events/bus.ts";
-import { definedEvents } from "#events/define-event.ts";
-import { shadowsBuiltin } from "#events/shadowing.ts";
-import { guessedOldResult } from "#functions/compat/old-result.ts";
-import { titleTableOf } from "#functions/define.ts";
+import { parseEvent, upcast } from "#events/bus/bus.ts";
+import { definedEvents } from "#events/catalogue/define-event.ts";
+import { shadowsBuiltin } from "#events/catalogue/shadowing.ts";
+import { guessedOldResult } from "#functions/shared/define/compat/old-result.ts";
+import { titleTableOf } from "#functions/shared/define/define.ts";
 import { createFunctionLoader } from "../../wire/function-files.ts";
 import type { Callback, ChildApi, FunctionDescription } from "../protocol.ts";
 import type { Owner, Owners } from "./owners.ts";

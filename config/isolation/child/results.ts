@@ -1,6 +1,6 @@
 // A step's result stays in the child. The server gets only the JSON that it stores, and only if that is within the limit.
 import { TerminalError } from "#events";
-import { storedText } from "#events/journal.ts";
+import { storedText } from "#events/runs/journal.ts";
 import { maxMessageBytes } from "../lines.ts";
 import { AsJson } from "../values.ts";
 

@@ -3,7 +3,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type Duration, isDuration, isObject, LightsoutError, milliseconds } from "#events";
 import { siteLocationOf, withFrame } from "#events/runtime/run/faults.ts";
 import { watchMissing } from "#events/runtime/run/unlisted-ports.ts";
-import { portNames } from "#functions/define.ts";
+import { portNames } from "#functions/shared/define/define.ts";
 import type { ChildApi, RunRequest } from "../protocol.ts";
 import { withKeptMachines } from "./inventory.ts";
 import type { Owner, Owners } from "./owners.ts";

@@ -1,9 +1,9 @@
 // The child's side of the values whose identity matters: event definitions and permits.
 import { builtinEvents, type EventDefinition, type Permit, present } from "#events";
-import { GateMissedError } from "#events/errors.ts";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { standardTriggerOf } from "#events/catalogue/triggers.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { gateDeadlineMs, gateFreshMs } from "#events/runtime/run/perform.ts";
-import { standardTriggerOf } from "#events/triggers.ts";
+import { GateMissedError } from "#events/util/errors.ts";
 import { jsonSchemaOf } from "#functions/operator/event-fields.ts";
 import type { EventDescription, OwnEventDescription } from "../protocol.ts";
 import { builtinEventNamed, isEventDefinition, type SharedPermit } from "../specials.ts";

@@ -1,12 +1,12 @@
-import type { ProblemSource } from "./attention/problem.ts";
-import type { Clock } from "./clock.ts";
-import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./controller-health.ts";
-import { explain } from "./errors.ts";
+import type { ProblemSource } from "../../problems/problem.ts";
+import type { Stop } from "../../store/store.ts";
+import type { Clock } from "../../util/clock.ts";
+import { explain } from "../../util/errors.ts";
+import { createPause, forEachConcurrently, jittered } from "../../util/loops.ts";
+import type { RuntimeContext } from "../context.ts";
+import { createControl } from "../control.ts";
+import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./health.ts";
 import { isLeader } from "./leader.ts";
-import { createPause, forEachConcurrently, jittered } from "./loops.ts";
-import type { RuntimeContext } from "./runtime/context.ts";
-import { createControl } from "./runtime/control.ts";
-import type { Stop } from "./store.ts";
 
 /** Ends what `watch` or `lead` has started. */
 export type Release = () => unknown;

@@ -1,8 +1,8 @@
-import type { Problem } from "./attention/problem.ts";
-import { type Clock, createSharedTimer, type SharedTimer } from "./clock.ts";
-import { minuteMs } from "./duration.ts";
-import { explain, LightsoutError } from "./errors.ts";
-import type { RuntimeContext, RuntimeLog } from "./runtime/context.ts";
+import type { Problem } from "../../problems/problem.ts";
+import { type Clock, createSharedTimer, type SharedTimer } from "../../util/clock.ts";
+import { minuteMs } from "../../util/duration.ts";
+import { explain, LightsoutError } from "../../util/errors.ts";
+import type { RuntimeContext, RuntimeLog } from "../context.ts";
 
 /** How one controller of this instance is doing. Times are milliseconds since the epoch. */
 export interface ControllerHealth {

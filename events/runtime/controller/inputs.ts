@@ -1,9 +1,10 @@
 // What a controller can wait for instead of polling, and the wrapper that lets it rest in between.
-import type { Clock } from "./clock.ts";
+
+import type { FleetPicture } from "../../state/fleet-picture.ts";
+import type { Bucket, EventStore } from "../../store/store.ts";
+import { isHeartbeat } from "../../store/typed-records.ts";
+import type { Clock } from "../../util/clock.ts";
 import type { Controller, ControllerContext, Release, Round } from "./controller.ts";
-import type { FleetPicture } from "./fleet-picture.ts";
-import type { Bucket, EventStore } from "./store.ts";
-import { isHeartbeat } from "./typed-records.ts";
 
 /** Subscribes to something that a controller reads. A notification is only a hint, and may be lost. */
 export type Input = (onChange: () => void) => Release | Promise<Release>;

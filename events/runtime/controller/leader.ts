@@ -1,8 +1,8 @@
-import { explain } from "./errors.ts";
-import { leaderOf, workersOf } from "./leases.ts";
-import { startPolling } from "./loops.ts";
-import type { RuntimeContext } from "./runtime/context.ts";
-import type { Stop } from "./store.ts";
+import { leaderOf, workersOf } from "../../store/leases.ts";
+import type { Stop } from "../../store/store.ts";
+import { explain } from "../../util/errors.ts";
+import { startPolling } from "../../util/loops.ts";
+import type { RuntimeContext } from "../context.ts";
 
 /** Whether this worker is the leader now. Asks the store. */
 export const isLeader = async ({ store, worker }: Pick<RuntimeContext, "store" | "worker">): Promise<boolean> =>

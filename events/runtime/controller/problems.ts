@@ -1,9 +1,9 @@
 import { hostname } from "node:os";
-import { lightsout } from "./attention/command.ts";
-import type { Problem } from "./attention/problem.ts";
-import { type ControllerHealth, controllerHealth, isBroken } from "./controller-health.ts";
-import type { LocalProblem } from "./local-problems.ts";
-import type { RuntimeContext } from "./runtime/context.ts";
+import { lightsout } from "../../problems/command.ts";
+import type { LocalProblem } from "../../problems/local-problems.ts";
+import type { Problem } from "../../problems/problem.ts";
+import type { RuntimeContext } from "../context.ts";
+import { type ControllerHealth, controllerHealth, isBroken } from "./health.ts";
 
 /** The problem of a controller that keeps failing, or hangs. */
 export function controllerProblem({ failure, isCritical, listedAs, name, state, task }: ControllerHealth): Problem {

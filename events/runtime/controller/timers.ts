@@ -1,5 +1,5 @@
 // Timers that outlast a reload. A reload builds a new instance in the same process, so times on the monotonic clock stay valid.
-import type { RuntimeContext } from "./runtime/context.ts";
+import type { RuntimeContext } from "../context.ts";
 
 /** Each instance has its own fleet picture, which all copies of its runtime share. */
 export type TimerOwner = Pick<RuntimeContext, "picture">;

@@ -1,10 +1,10 @@
-import { replayable } from "../../interruptions.ts";
-import type { Entry, Fact } from "../../journal.ts";
-import { openObligations } from "../../journal-queries.ts";
-import { elapsedSince } from "../../uptime.ts";
+import type { Observation } from "../../runs/function.ts";
+import { replayable } from "../../runs/interruptions.ts";
+import type { Entry, Fact } from "../../runs/journal.ts";
+import { openObligations } from "../../runs/journal-queries.ts";
+import { elapsedSince } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Observation } from "../function.ts";
 
 // Reads the attempts of an act from the journal, and records how they end.
 

@@ -1,6 +1,6 @@
-import { RefusedError } from "../../errors.ts";
-import type { Blocked, Entry } from "../../journal.ts";
-import { readPause } from "../../pauses.ts";
+import type { Blocked, Entry } from "../../runs/journal.ts";
+import { readPause } from "../../state/pauses.ts";
+import { RefusedError } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 import { pauseOf, retryStore } from "./waits.ts";
 

@@ -1,13 +1,13 @@
 // Returns a machine to service if a site's function is cancelled after the cordon, or if its restart is no longer needed by then.
-import { functionsIn } from "../../chain.ts";
-import { explain } from "../../errors.ts";
-import { type Entry, RunLostError } from "../../journal.ts";
-import { inheritedMarks } from "../../journal-queries.ts";
-import { isAdded } from "../../restarts.ts";
+import { functionsIn } from "../../bus/chain.ts";
+import type { ActIntent } from "../../runs/function.ts";
+import { type Entry, RunLostError } from "../../runs/journal.ts";
+import { inheritedMarks } from "../../runs/journal-queries.ts";
+import { isAdded } from "../../runs/restarts.ts";
+import { explain } from "../../util/errors.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import type { End } from "../control.ts";
-import type { ActIntent } from "../function.ts";
 import { isUndoable, ownMarks } from "./reason.ts";
 import { persist, withinTime } from "./waits.ts";
 

@@ -1,12 +1,12 @@
+import { type CloudEvent, stableId } from "../../catalogue/define-event.ts";
 import { batteryOffRequested, powerCycle, powerOffRequested } from "../../catalogue/power.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
-import type { Claim } from "../../claims.ts";
-import { type CloudEvent, stableId } from "../../define-event.ts";
-import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../journal.ts";
-import { definitionOf, isEventOf } from "../../shadowing.ts";
+import { definitionOf, isEventOf } from "../../catalogue/shadowing.ts";
+import type { Claim } from "../../runs/claims.ts";
+import type { Contender } from "../../runs/function.ts";
+import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../runs/journal.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Contender } from "../function.ts";
 import { alertResolved } from "./called-off.ts";
 import { recordLeftovers } from "./finish.ts";
 import { isResolved } from "./reason.ts";

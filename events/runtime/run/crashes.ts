@@ -2,10 +2,11 @@
 //
 // A journal does not show whether its run is in a probe, between two probes, or waiting for a slot. So from a crash until it next makes
 // progress, a run also records whether it is executing. Runs that have seen no crash do not make that extra write.
-import { explain } from "../../errors.ts";
-import type { Entry } from "../../journal.ts";
-import { isReleased } from "../../journal-queries.ts";
-import { machineRecord } from "../../typed-records.ts";
+
+import type { Entry } from "../../runs/journal.ts";
+import { isReleased } from "../../runs/journal-queries.ts";
+import { machineRecord } from "../../store/typed-records.ts";
+import { explain } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 
 /** A run parks after this many crashes in a row. */

@@ -1,4 +1,4 @@
-import { lastDisruption } from "../../journal-queries.ts";
+import { lastDisruption } from "../../runs/journal-queries.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
 import { withinTime } from "./waits.ts";

@@ -1,8 +1,8 @@
-import { type EventAbout, validEvent } from "../../bus.ts";
-import { orderedBy } from "../../chain.ts";
-import { type EventDefinition, stableId } from "../../define-event.ts";
-import { sourceOfRun } from "../../journal.ts";
-import { isAdded } from "../../restarts.ts";
+import { type EventAbout, validEvent } from "../../bus/bus.ts";
+import { orderedBy } from "../../bus/chain.ts";
+import { type EventDefinition, stableId } from "../../catalogue/define-event.ts";
+import { sourceOfRun } from "../../runs/journal.ts";
+import { isAdded } from "../../runs/restarts.ts";
 import type { RunContext } from "../context.ts";
 import { emittedBy } from "../provenance.ts";
 import { takeEffect } from "../take-effect.ts";

@@ -1,15 +1,15 @@
-import type { StoredEvent } from "../../bus.ts";
+import type { StoredEvent } from "../../bus/bus.ts";
+import { stableId } from "../../catalogue/define-event.ts";
 import { runCancelRequested } from "../../catalogue/operator.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
-import { stableId } from "../../define-event.ts";
-import { type Entry, readJournal, runOfSource, sourceOfRun } from "../../journal.ts";
-import { lastDisruption, openObligations } from "../../journal-queries.ts";
-import { createRuns, type RunSummary } from "../../runs.ts";
-import { isEventOf } from "../../shadowing.ts";
-import { encodeToken } from "../../store.ts";
+import { isEventOf } from "../../catalogue/shadowing.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import { type Entry, readJournal, runOfSource, sourceOfRun } from "../../runs/journal.ts";
+import { lastDisruption, openObligations } from "../../runs/journal-queries.ts";
+import { createRuns, type RunSummary } from "../../runs/runs.ts";
+import { encodeToken } from "../../store/store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import type { End } from "../control.ts";
-import type { FunctionSpec } from "../function.ts";
 import { alertResolved } from "./called-off.ts";
 import { isResolved } from "./reason.ts";
 

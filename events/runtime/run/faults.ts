@@ -1,13 +1,13 @@
 // Derives from the end of a run whether its function is at fault, and where in the code.
 import { dirname, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { functionsIn } from "../../bus/chain.ts";
 import { runFinished } from "../../catalogue/run.ts";
-import { functionsIn } from "../../chain.ts";
-import { cut } from "../../harmless.ts";
-import type { RunOutcome } from "../../outcome.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import type { RunOutcome } from "../../runs/outcome.ts";
+import { cut } from "../../util/text/sanitize.ts";
 import type { RunContext } from "../context.ts";
 import type { End } from "../control.ts";
-import type { FunctionSpec } from "../function.ts";
 import { blockedIn } from "./blocked.ts";
 
 /** Returns whether a run was idle, and which functions are at fault for the way it ended. */

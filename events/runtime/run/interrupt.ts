@@ -1,4 +1,5 @@
-import { explain } from "../../errors.ts";
+import { unsealedEvent } from "../../bus/secrets.ts";
+import type { Observation, Step } from "../../runs/function.ts";
 import {
   crashedStep,
   interruptionOf,
@@ -12,17 +13,16 @@ import {
   sinceBeginning,
   whyNotReplayed,
   withValidApprovals,
-} from "../../interruptions.ts";
-import { type Entry, type InterruptionCause, sourceOfRun } from "../../journal.ts";
-import { inheritedRuns, openObligations } from "../../journal-queries.ts";
-import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs.ts";
-import { unsealedEvent } from "../../secrets.ts";
-import { stepTitle } from "../../step-titles.ts";
+} from "../../runs/interruptions.ts";
+import { type Entry, type InterruptionCause, sourceOfRun } from "../../runs/journal.ts";
+import { inheritedRuns, openObligations } from "../../runs/journal-queries.ts";
+import { switchesOff, switchesOn } from "../../runs/permit.ts";
+import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs/runs.ts";
+import { stepTitle } from "../../runs/step-titles.ts";
+import { explain } from "../../util/errors.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
-import type { Observation, Step } from "../function.ts";
 import type { Interrupted } from "../interruption.ts";
-import { switchesOff, switchesOn } from "../permit.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
 import { denialText, isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
 import { maxCrashes } from "./crashes.ts";

@@ -1,6 +1,6 @@
-import { stableId } from "../../define-event.ts";
-import type { Entry } from "../../journal.ts";
-import type { DesiredPower } from "../../ledger.ts";
+import { stableId } from "../../catalogue/define-event.ts";
+import type { Entry } from "../../runs/journal.ts";
+import type { DesiredPower } from "../../state/ledger.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import { requestsIn } from "./machine-requests.ts";
 

@@ -1,15 +1,15 @@
 // Builds the requests that `step.restart`, `step.powerOff`, `step.powerOn` and `step.wake` send to a built-in runbook. Used by both runs
 // and plans.
 import { z } from "zod";
+import type { EventDefinition } from "../../catalogue/define-event.ts";
 import { machineRebootRequested, powerCycle, powerOffRequested, powerOnRequested } from "../../catalogue/power.ts";
 import { wakeRequested } from "../../catalogue/scale.ts";
-import type { EventDefinition } from "../../define-event.ts";
-import { type Duration, isDuration } from "../../duration.ts";
-import { TerminalError } from "../../errors.ts";
-import type { Entry } from "../../journal.ts";
-import { isObject } from "../../json.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import type { Entry } from "../../runs/journal.ts";
+import { type Duration, isDuration } from "../../util/duration.ts";
+import { TerminalError } from "../../util/errors.ts";
+import { isObject } from "../../util/json.ts";
 import type { RuntimeContext } from "../context.ts";
-import type { FunctionSpec } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { parseArguments } from "./step-arguments.ts";
 

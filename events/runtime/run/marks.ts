@@ -1,13 +1,13 @@
+import type { EventDefinition } from "../../catalogue/define-event.ts";
 import { runCancelRequested } from "../../catalogue/operator.ts";
 import { powerCycle } from "../../catalogue/power.ts";
-import type { EventDefinition } from "../../define-event.ts";
-import { RefusedError } from "../../errors.ts";
-import { type Entry, isFinished, type Obligation, type RunStatus, readJournal } from "../../journal.ts";
-import { lastAct, openObligations, unresolvedIntent } from "../../journal-queries.ts";
-import type { QuarantineCause } from "../../ledger.ts";
-import { createRuns } from "../../runs.ts";
+import { type Entry, isFinished, type Obligation, type RunStatus, readJournal } from "../../runs/journal.ts";
+import { lastAct, openObligations, unresolvedIntent } from "../../runs/journal-queries.ts";
+import type { ActVerb } from "../../runs/permit.ts";
+import { createRuns } from "../../runs/runs.ts";
+import type { QuarantineCause } from "../../state/ledger.ts";
+import { RefusedError } from "../../util/errors.ts";
 import type { RuntimeContext } from "../context.ts";
-import type { ActVerb } from "../permit.ts";
 
 /** The statuses with which a run ends because of a person's decision. That person knows why the machine is in its present state. */
 const causedByPerson: readonly RunStatus[] = ["superseded", "cancelled", "denied", "observed"];

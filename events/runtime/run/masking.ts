@@ -1,12 +1,13 @@
 // Masks secrets in the arguments of a run's steps and in its journal entries. Lists, logs and events are derived from these two.
-import type { EventDefinition } from "../../define-event.ts";
-import { TerminalError } from "../../errors.ts";
-import type { Fact } from "../../journal.ts";
-import { isPlain } from "../../json.ts";
-import { createSecrets, type SiteSecrets } from "../../secrets.ts";
-import { builtinEvents } from "../../shadowing.ts";
+
+import { createSecrets, type SiteSecrets } from "../../bus/secrets.ts";
+import type { EventDefinition } from "../../catalogue/define-event.ts";
+import { builtinEvents } from "../../catalogue/shadowing.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import type { Fact } from "../../runs/journal.ts";
+import { TerminalError } from "../../util/errors.ts";
+import { isPlain } from "../../util/json.ts";
 import type { BaseContext, RunContext } from "../context.ts";
-import type { FunctionSpec } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
 
 const none = createSecrets();

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { stableId } from "../../define-event.ts";
+import { stableId } from "../../catalogue/define-event.ts";
 import type { NotifyOptions } from "../function-step.ts";
 import { parseArguments } from "./step-arguments.ts";
 import type { StepMemory } from "./step-memory.ts";

@@ -1,11 +1,11 @@
-import type { Entry } from "../../journal.ts";
-import { hasActed, lastAct } from "../../journal-queries.ts";
-import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
-import { switchedIn } from "../../power-latest.ts";
-import { createRuns } from "../../runs.ts";
-import { builtinEvents, definitionOf } from "../../shadowing.ts";
+import { builtinEvents, definitionOf } from "../../catalogue/shadowing.ts";
+import type { Entry } from "../../runs/journal.ts";
+import { hasActed, lastAct } from "../../runs/journal-queries.ts";
+import type { ActVerb } from "../../runs/permit.ts";
+import { switchedIn } from "../../runs/power-latest.ts";
+import { createRuns } from "../../runs/runs.ts";
+import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../state/ledger.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
-import type { ActVerb } from "../permit.ts";
 
 /**
  * When a run has ended, confirms the desired power state that its request set, or reverts that state if the run ended before it did

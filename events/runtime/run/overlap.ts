@@ -1,11 +1,12 @@
 // Implements the function option `skipIfRunning`.
-import { type Entry, journalSubject, runOfSource } from "../../journal.ts";
-import { createRecords } from "../../records.ts";
-import type { Use } from "../../reservations.ts";
-import { encodeToken } from "../../store.ts";
+
+import type { FunctionSpec } from "../../runs/function.ts";
+import { type Entry, journalSubject, runOfSource } from "../../runs/journal.ts";
+import type { Use } from "../../runs/reservations.ts";
+import { createRecords } from "../../store/records.ts";
+import { encodeToken } from "../../store/store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { FunctionSpec } from "../function.ts";
 import { retryStore } from "./waits.ts";
 
 /**

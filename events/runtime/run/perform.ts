@@ -1,4 +1,7 @@
-import { humanDuration } from "../../duration.ts";
+import type { Act, Observation } from "../../runs/function.ts";
+import { type Fact, RunLostError } from "../../runs/journal.ts";
+import { type ActVerb, isAdmitted, mintPermit, type Permit, switchesOn } from "../../runs/permit.ts";
+import { humanDuration } from "../../util/duration.ts";
 import {
   BusyError,
   DeviceError,
@@ -10,11 +13,8 @@ import {
   LightsoutError,
   pauseAfterRefusal,
   RefusedError,
-} from "../../errors.ts";
-import { type Fact, RunLostError } from "../../journal.ts";
+} from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
-import type { Act, Observation } from "../function.ts";
-import { type ActVerb, isAdmitted, mintPermit, type Permit, switchesOn } from "../permit.ts";
 import { leavesGateUnawaited } from "../unawaited-gate.ts";
 import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";

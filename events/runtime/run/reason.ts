@@ -1,19 +1,19 @@
 // Finds the reason for a run's restart: the event that caused it, and the time at which that reason arose.
 
+import { functionsIn } from "../../bus/chain.ts";
+import type { StoredCloudEvent } from "../../catalogue/define-event.ts";
 import { reviveRequested } from "../../catalogue/power.ts";
 import { alertEnded } from "../../catalogue/run.ts";
-import { functionsIn } from "../../chain.ts";
-import type { StoredCloudEvent } from "../../define-event.ts";
-import { isRecovery } from "../../incidents.ts";
-import { type Entry, journalSubject, runOfSource } from "../../journal.ts";
-import { lastAct, openObligations } from "../../journal-queries.ts";
-import { isAdded, maxAlertAgeMs, restartsMachine, siteEmitter } from "../../restarts.ts";
-import { deciderOf, isUnattended, senders } from "../../senders.ts";
-import { isBuiltinThat } from "../../shadowing.ts";
-import { elapsedSince } from "../../uptime.ts";
+import { isBuiltinThat } from "../../catalogue/shadowing.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import { type Entry, journalSubject, runOfSource } from "../../runs/journal.ts";
+import { lastAct, openObligations } from "../../runs/journal-queries.ts";
+import type { ActVerb } from "../../runs/permit.ts";
+import { isAdded, maxAlertAgeMs, restartsMachine, siteEmitter } from "../../runs/restarts.ts";
+import { isRecovery } from "../../state/incidents.ts";
+import { deciderOf, isUnattended, senders } from "../../state/senders.ts";
+import { elapsedSince } from "../../util/uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
-import type { FunctionSpec } from "../function.ts";
-import type { ActVerb } from "../permit.ts";
 
 export type Started = Extract<Entry, { is: "started" }>;
 

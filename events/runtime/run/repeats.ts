@@ -1,17 +1,17 @@
 // A restart that did not help is repeated only with a person's approval.
-import { eventSubject } from "../../bus.ts";
-import { functionsIn } from "../../chain.ts";
-import type { StoredCloudEvent } from "../../define-event.ts";
-import { dayMs, humanDuration } from "../../duration.ts";
-import { DeniedError } from "../../errors.ts";
-import { withValidApprovals } from "../../interruptions.ts";
-import { type Entry, journalSubject, runIdOf, runOfSource, type Verdict } from "../../journal.ts";
-import { countRestarts, hasActed, lastStart, outcomeOf } from "../../journal-queries.ts";
-import type { LedgerEntry } from "../../ledger.ts";
-import { type Answered, isAdded, nextAnswered, quietMs } from "../../restarts.ts";
+import { eventSubject } from "../../bus/bus.ts";
+import { functionsIn } from "../../bus/chain.ts";
+import type { StoredCloudEvent } from "../../catalogue/define-event.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import { withValidApprovals } from "../../runs/interruptions.ts";
+import { type Entry, journalSubject, runIdOf, runOfSource, type Verdict } from "../../runs/journal.ts";
+import { countRestarts, hasActed, lastStart, outcomeOf } from "../../runs/journal-queries.ts";
+import { type Answered, isAdded, nextAnswered, quietMs } from "../../runs/restarts.ts";
+import type { LedgerEntry } from "../../state/ledger.ts";
+import { dayMs, humanDuration } from "../../util/duration.ts";
+import { DeniedError } from "../../util/errors.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { FunctionSpec } from "../function.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
 import { reasonGone } from "./called-off.ts";
 import { changedAt, isAutomaticRestart, originOf, requesterOf, type Started } from "./reason.ts";

@@ -1,11 +1,12 @@
 // Carries out `step.restart`, `step.powerOff`, `step.powerOn` and `step.wake`: each starts a built-in runbook as a child run.
+
+import { stableId } from "../../catalogue/define-event.ts";
 import { runCancelRequested } from "../../catalogue/operator.ts";
-import { stableId } from "../../define-event.ts";
-import { type Duration, milliseconds } from "../../duration.ts";
-import { DeniedError, RefusedError, TerminalError } from "../../errors.ts";
-import { type Entry, journalSubject, type RunStatus, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../journal.ts";
-import { hasActed, inheritedRuns, openObligations } from "../../journal-queries.ts";
-import { elapsedSince } from "../../uptime.ts";
+import { type Entry, journalSubject, type RunStatus, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../runs/journal.ts";
+import { hasActed, inheritedRuns, openObligations } from "../../runs/journal-queries.ts";
+import { type Duration, milliseconds } from "../../util/duration.ts";
+import { DeniedError, RefusedError, TerminalError } from "../../util/errors.ts";
+import { elapsedSince } from "../../util/uptime.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { claimMachine } from "./claim.ts";

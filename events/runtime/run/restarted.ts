@@ -1,8 +1,8 @@
 // Prevents a second restart for the same reason, and a restart for a reason that has gone, in both built-in functions and a site's own.
-import { readJournal, runIdOf, runOfSource } from "../../journal.ts";
-import { hasActed, lastStart } from "../../journal-queries.ts";
-import { isAdded, restartedBy, restartedOtherwise } from "../../restarts.ts";
-import { createRuns, maxClockSkewMs } from "../../runs.ts";
+import { readJournal, runIdOf, runOfSource } from "../../runs/journal.ts";
+import { hasActed, lastStart } from "../../runs/journal-queries.ts";
+import { isAdded, restartedBy, restartedOtherwise } from "../../runs/restarts.ts";
+import { createRuns, maxClockSkewMs } from "../../runs/runs.ts";
 import type { RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import { alertResolved, isLeftAlone, needless } from "./called-off.ts";

@@ -1,9 +1,9 @@
-import { milliseconds } from "../../duration.ts";
-import { BusyError, explain } from "../../errors.ts";
-import { switchesPower } from "../../journal-queries.ts";
+import type { Act, Observation } from "../../runs/function.ts";
+import { switchesPower } from "../../runs/journal-queries.ts";
+import { switchesOff } from "../../runs/permit.ts";
+import { milliseconds } from "../../util/duration.ts";
+import { BusyError, explain } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
-import type { Act, Observation } from "../function.ts";
-import { switchesOff } from "../permit.ts";
 import { latest, outcome, sleepUninterrupted } from "./act-journal.ts";
 import type { Performed } from "./perform.ts";
 import { withSlot } from "./slots.ts";

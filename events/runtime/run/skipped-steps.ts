@@ -1,7 +1,8 @@
 // Finds a replay that takes another path than the journal shows, for example because a step's name contains the time.
-import { replayable } from "../../interruptions.ts";
+
+import type { SkippedStep } from "../../runs/function.ts";
+import { replayable } from "../../runs/interruptions.ts";
 import type { RunContext } from "../context.ts";
-import type { SkippedStep } from "../function.ts";
 import { resumedStep } from "./blocked.ts";
 
 export interface ReplayWatch {

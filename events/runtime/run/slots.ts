@@ -1,4 +1,4 @@
-import { functionsIn } from "../../chain.ts";
+import { functionsIn } from "../../bus/chain.ts";
 import type { RunContext } from "../context.ts";
 import { countedCrashes, isWaitingInStep, noteExecuting } from "./crashes.ts";
 

@@ -1,6 +1,6 @@
 import type { z } from "zod";
-import { invalidEvent } from "../../bus.ts";
-import { TerminalError } from "../../errors.ts";
+import { invalidEvent } from "../../bus/bus.ts";
+import { TerminalError } from "../../util/errors.ts";
 
 /** Validates the arguments of a step, because Node runs a site's functions without checking their types. */
 export function parseArguments<Parsed>(call: string, schema: z.ZodType<Parsed>, given: unknown): Parsed {

@@ -1,7 +1,7 @@
-import { explain, LightsoutError, RefusedError } from "../../errors.ts";
-import { replayable } from "../../interruptions.ts";
-import { type Entry, type Journal, type OutcomeCode, RunLostError } from "../../journal.ts";
-import type { Json } from "../../json.ts";
+import { replayable } from "../../runs/interruptions.ts";
+import { type Entry, type Journal, type OutcomeCode, RunLostError } from "../../runs/journal.ts";
+import { explain, LightsoutError, RefusedError } from "../../util/errors.ts";
+import type { Json } from "../../util/json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { type ReplayWatch, watchReplay } from "./skipped-steps.ts";

@@ -1,9 +1,10 @@
 // The operations on a run that the supervisor of a site's code may use. That code is in another process, which may hang or exit at any
 // time.
-import { explain } from "../../errors.ts";
-import { hasActed, openObligations, unresolvedIntent } from "../../journal-queries.ts";
+
+import type { Step } from "../../runs/function.ts";
+import { hasActed, openObligations, unresolvedIntent } from "../../runs/journal-queries.ts";
+import { explain } from "../../util/errors.ts";
 import { RunEnd } from "../control.ts";
-import type { Step } from "../function.ts";
 import { park } from "./act-journal.ts";
 import { settleIntents } from "./interrupt.ts";
 import type { StepMemory } from "./step-memory.ts";

@@ -1,5 +1,5 @@
 // Explains the failure of a function that uses a port without listing it. The port stays `undefined`, because code may test for it.
-import { TerminalError } from "../../errors.ts";
+import { TerminalError } from "../../util/errors.ts";
 import { portsOf, type RunContext } from "../context.ts";
 
 type Caller = Pick<RunContext, "runtime" | "spec">;

@@ -1,9 +1,9 @@
-import { humanDuration } from "../../duration.ts";
-import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
-import { replayable } from "../../interruptions.ts";
-import { type Entry, RunLostError } from "../../journal.ts";
-import { type StepSignal, sleepOnClock } from "../../time-limits.ts";
-import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../uptime.ts";
+import { replayable } from "../../runs/interruptions.ts";
+import { type Entry, RunLostError } from "../../runs/journal.ts";
+import { humanDuration } from "../../util/duration.ts";
+import { BusyError, DeviceError, explain, LightsoutError } from "../../util/errors.ts";
+import { type StepSignal, sleepOnClock } from "../../util/time-limits.ts";
+import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { withSlot } from "./slots.ts";

@@ -1,10 +1,11 @@
 // Stores the warnings of a run at once, because the run may wait for days, and a replay does not find every mistake again.
-import { explain } from "../../errors.ts";
-import { runWarningsOf, runWarningsRecord, warningKey, warningLine } from "../../function-warnings.ts";
-import { cut } from "../../harmless.ts";
-import { readPause } from "../../pauses.ts";
+
+import type { FunctionWarning, HandlerChecks } from "../../runs/function.ts";
+import { runWarningsOf, runWarningsRecord, warningKey, warningLine } from "../../runs/function-warnings.ts";
+import { readPause } from "../../state/pauses.ts";
+import { explain } from "../../util/errors.ts";
+import { cut } from "../../util/text/sanitize.ts";
 import type { RunContext } from "../context.ts";
-import type { FunctionWarning, HandlerChecks } from "../function.ts";
 import type { StepMemory } from "./step-memory.ts";
 
 const maxPerFunction = 10;

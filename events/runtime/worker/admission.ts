@@ -1,13 +1,14 @@
 // Decides which functions an event starts, and whether a pause or a loop blocks their runs.
-import { commandText, lightsout } from "../../attention/command.ts";
+
+import type { StoredCloudEvent } from "../../catalogue/define-event.ts";
 import { runFinished, runParked } from "../../catalogue/run.ts";
-import type { StoredCloudEvent } from "../../define-event.ts";
-import type { Blocked } from "../../journal.ts";
-import { pausesIn } from "../../pauses.ts";
-import { personText } from "../../person-text.ts";
-import { isEventOf } from "../../shadowing.ts";
+import { isEventOf } from "../../catalogue/shadowing.ts";
+import { commandText, lightsout } from "../../problems/command.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import type { Blocked } from "../../runs/journal.ts";
+import { pausesIn } from "../../state/pauses.ts";
+import { personText } from "../../util/text/person-text.ts";
 import type { BaseContext } from "../context.ts";
-import type { FunctionSpec } from "../function.ts";
 import { createLoopLimits } from "./loop-limits.ts";
 
 /** Whether an event starts a run of the function. The end of one of the function's own runs does not, nor does the end of an idle run. */

@@ -1,8 +1,8 @@
-import type { Controller, Round } from "../../controller.ts";
-import { dayMs, hourMs } from "../../duration.ts";
-import type { Entry } from "../../journal.ts";
-import type { RunSummary, Runs } from "../../runs.ts";
+import type { Entry } from "../../runs/journal.ts";
+import type { RunSummary, Runs } from "../../runs/runs.ts";
+import { dayMs, hourMs } from "../../util/duration.ts";
 import type { RuntimeContext } from "../context.ts";
+import type { Controller, Round } from "../controller/controller.ts";
 
 /** How long finished runs and dead letters are kept. */
 export interface Retention {

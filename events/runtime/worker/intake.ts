@@ -1,10 +1,10 @@
-import type { StoredEvent } from "../../bus.ts";
-import type { Lane } from "../../define-event.ts";
-import { createJournal, type Entry, journalSubject, RunLostError, runIdOf } from "../../journal.ts";
-import type { Json } from "../../json.ts";
-import { eventInSummary } from "../../runs.ts";
-import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
-import type { FunctionSpec } from "../function.ts";
+import type { StoredEvent } from "../../bus/bus.ts";
+import type { Lane } from "../../catalogue/define-event.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import { createJournal, type Entry, journalSubject, RunLostError, runIdOf } from "../../runs/journal.ts";
+import { eventInSummary } from "../../runs/runs.ts";
+import { encodeToken, type LogRecord, type Stop } from "../../store/store.ts";
+import type { Json } from "../../util/json.ts";
 import { eventFor } from "../provenance.ts";
 import { poolOf } from "../run/slots.ts";
 import { triggers } from "./admission.ts";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../clock.ts";
-import { explain } from "../../errors.ts";
-import { holdLease, type KnownMachines, type Lease, type LeaseTimes } from "../../leases.ts";
-import type { EventStore } from "../../store.ts";
+import { holdLease, type KnownMachines, type Lease, type LeaseTimes } from "../../store/leases.ts";
+import type { EventStore } from "../../store/store.ts";
+import type { Clock } from "../../util/clock.ts";
+import { explain } from "../../util/errors.ts";
 import type { RuntimeLog } from "../context.ts";
 
 /** A worker's lease. If another worker removes the lease, this worker takes a new one under a new id. */

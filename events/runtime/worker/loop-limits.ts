@@ -1,16 +1,16 @@
 // Detects loops of functions. Rates are counted in memory, so each Lightsout instance counts separately.
 
+import { type Link, linksOf } from "../../bus/chain.ts";
+import { type StoredCloudEvent, stableId } from "../../catalogue/define-event.ts";
 import { recoveriesRequested } from "../../catalogue/node.ts";
 import { batteryBackRequested, batteryOffRequested } from "../../catalogue/power.ts";
 import { runFinished } from "../../catalogue/run.ts";
-import { type Link, linksOf } from "../../chain.ts";
-import type { Clock } from "../../clock.ts";
-import { type StoredCloudEvent, stableId } from "../../define-event.ts";
-import { isRecovery } from "../../incidents.ts";
-import type { Blocked } from "../../journal.ts";
-import { isBuiltinThat } from "../../shadowing.ts";
+import { isBuiltinThat } from "../../catalogue/shadowing.ts";
+import type { FunctionSpec } from "../../runs/function.ts";
+import type { Blocked } from "../../runs/journal.ts";
+import { isRecovery } from "../../state/incidents.ts";
+import type { Clock } from "../../util/clock.ts";
 import type { BaseContext } from "../context.ts";
-import type { FunctionSpec } from "../function.ts";
 
 /**
  * The longest allowed chain of runs that each last under a minute. `repeating` applies if the same event keeps coming back. `any` applies

@@ -1,6 +1,6 @@
-import type { SharedTimer } from "../../clock.ts";
+import type { Guard, Precedence } from "../../runs/function.ts";
+import type { SharedTimer } from "../../util/clock.ts";
 import type { RuntimeContext } from "../context.ts";
-import type { Guard, Precedence } from "../function.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 
 /** For each function, the functions that it takes a machine over from. */

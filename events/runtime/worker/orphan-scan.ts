@@ -1,5 +1,5 @@
-import type { Clock } from "../../clock.ts";
-import type { Input } from "../../inputs.ts";
+import type { Clock } from "../../util/clock.ts";
+import type { Input } from "../controller/inputs.ts";
 
 /** Decides when to search the index for runs without a worker. Reads the index only if there may be one. */
 export interface OrphanScan {

@@ -1,20 +1,20 @@
-import { controlPlaneLost } from "./catalogue/cluster.ts";
-import { nodeLost } from "./catalogue/node.ts";
-import { type Controller, type ControllerContext, type Round, runController } from "./controller.ts";
-import { minuteMs } from "./duration.ts";
-import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
-import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
-import { lastDisruption } from "./journal-queries.ts";
-import { forEachConcurrently } from "./loops.ts";
-import { shareReadings } from "./memoize.ts";
-import { isEndedByPerson, outcomeOfEnd } from "./outcome.ts";
-import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
-import type { RunName, RuntimeContext } from "./runtime/context.ts";
-import type { ActIntent } from "./runtime/function.ts";
-import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
-import { sweepOrders } from "./runtime/run/orders.ts";
-import { builtinTypeOf, isBuiltinThat } from "./shadowing.ts";
-import type { Stop } from "./store.ts";
+import { controlPlaneLost } from "../../catalogue/cluster.ts";
+import { nodeLost } from "../../catalogue/node.ts";
+import { builtinTypeOf, isBuiltinThat } from "../../catalogue/shadowing.ts";
+import type { ActIntent } from "../../runs/function.ts";
+import { type Entry, journalSubject, readJournal, runIdOf } from "../../runs/journal.ts";
+import { lastDisruption } from "../../runs/journal-queries.ts";
+import { isEndedByPerson, outcomeOfEnd } from "../../runs/outcome.ts";
+import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
+import { type Incident, incidentEventId, isRecovery } from "../../state/incidents.ts";
+import type { Stop } from "../../store/store.ts";
+import { minuteMs } from "../../util/duration.ts";
+import { forEachConcurrently } from "../../util/loops.ts";
+import { shareReadings } from "../../util/memoize.ts";
+import type { RunName, RuntimeContext } from "../context.ts";
+import { type Controller, type ControllerContext, type Round, runController } from "../controller/controller.ts";
+import { askGuards, laterRefusals, previews } from "../run/ask-guards.ts";
+import { sweepOrders } from "../run/orders.ts";
 
 const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime.site}/incidents`;
 

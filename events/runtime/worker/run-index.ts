@@ -1,12 +1,12 @@
 import { runFinished } from "../../catalogue/run.ts";
-import { RunLostError, readJournal } from "../../journal.ts";
-import { openObligations, ownerOf } from "../../journal-queries.ts";
-import { forEachConcurrently } from "../../loops.ts";
-import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
-import { switchedIn } from "../../power-latest.ts";
-import { eventInSummary, type RunSummary, type Runs } from "../../runs.ts";
-import { definitionOf } from "../../shadowing.ts";
-import { titledReason } from "../../step-titles.ts";
+import { definitionOf } from "../../catalogue/shadowing.ts";
+import { RunLostError, readJournal } from "../../runs/journal.ts";
+import { openObligations, ownerOf } from "../../runs/journal-queries.ts";
+import { outcomeOfEnd, outcomeText } from "../../runs/outcome.ts";
+import { switchedIn } from "../../runs/power-latest.ts";
+import { eventInSummary, type RunSummary, type Runs } from "../../runs/runs.ts";
+import { titledReason } from "../../runs/step-titles.ts";
+import { forEachConcurrently } from "../../util/loops.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
 
 /** Writes what one run is doing to the index. */

@@ -1,8 +1,8 @@
-import type { StoredEvent } from "../../bus.ts";
+import type { StoredEvent } from "../../bus/bus.ts";
 import { clusterSeen } from "../../catalogue/node.ts";
 import { functionResumed, runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
 import { alertEnded, runFinished, runSuperseded } from "../../catalogue/run.ts";
-import { isEventOf } from "../../shadowing.ts";
+import { isEventOf } from "../../catalogue/shadowing.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { endOf } from "../run/endings.ts";

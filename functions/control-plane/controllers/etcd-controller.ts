@@ -1,9 +1,9 @@
 import { messageOf, type Problem, type RuntimeContext, type SiteController } from "#events";
-import type { Ports } from "../define.ts";
-import { askMembers, canAskEtcd, combineAnswers, controlPlanesOf, etcdOf } from "../probes/etcd-picture.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { askMembers, canAskEtcd, combineAnswers, controlPlanesOf, etcdOf } from "../../shared/probes/etcd-picture.ts";
+import { lastEtcdReading, storeEtcdReading } from "../../shared/records/control-plane.ts";
 import { etcdProblems, isEtcdWell } from "./etcd-problems.ts";
 import { readControlPlanes } from "./machines.ts";
-import { lastEtcdReading, storeEtcdReading } from "./records.ts";
 
 /**
  * Reads the members and alarms of etcd, and reports faults that Ready Nodes do not reveal. `undefined` if etcd cannot be queried at this

@@ -2,10 +2,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { EtcdAlarm, EtcdMember } from "#adapters/os/port.ts";
 import { type Command, lightsout, listed, type Problem, patienceMs, program } from "#events";
-import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
-import { memberFault } from "../rules/talos-health.ts";
+import type { EtcdReading } from "../../shared/records/control-plane.ts";
+import { judgeQuorum, memberNameOf } from "../../shared/rules/etcd.ts";
+import { memberFault } from "../../shared/rules/talos-health.ts";
 import type { ControlPlane } from "./machines.ts";
-import type { EtcdReading } from "./records.ts";
 import { talosctl } from "./talosctl.ts";
 
 /** The facts from which the problems of etcd are derived. */

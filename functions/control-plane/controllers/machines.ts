@@ -1,11 +1,11 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { waitsForPerson } from "../fleet/fleet.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { isRecovering, type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { nodesSeen } from "../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../shared/fleet/read-facts.ts";
+import { isRecovering, type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
 
 /** A control plane, and whether a fault of its etcd member or its static pods needs its own report. */
 export interface ControlPlane {

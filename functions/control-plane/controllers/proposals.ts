@@ -17,13 +17,13 @@ import {
   type Verdict,
   worstVerdict,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { whyBooting } from "../probes/life.ts";
-import { restoresQuorum } from "../rules/acts.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
-import { wakesOnly } from "../rules/ways.ts";
-import { type ApiOutage, lastNodeRecord, type MemberState } from "./records.ts";
-import { approvalItems, childStepOf } from "./rules/quorum-loss.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { whyBooting } from "../../shared/probes/life.ts";
+import { type ApiOutage, lastNodeRecord, type MemberState } from "../../shared/records/control-plane.ts";
+import { restoresQuorum } from "../../shared/rules/acts.ts";
+import { isCutByOutlets } from "../../shared/rules/mains.ts";
+import { approvalItems, childStepOf } from "../../shared/rules/quorum-loss.ts";
+import { wakesOnly } from "../../shared/rules/ways.ts";
 
 /** How long to wait after an unsuccessful proposal before making the next one. A proposal is a `quorum-lost` event. */
 const retryMs = 5 * 60_000;

@@ -13,14 +13,11 @@ import {
   resyncMs,
   withRest,
 } from "#events";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { noteLifeWithoutApi, whyBooting } from "../probes/life.ts";
-import { askMs, askQuorum } from "../probes/quorum.ts";
-import { canWorkersWitness } from "../probes/worker-witness.ts";
-import { quorumLoss } from "./etcd-problems.ts";
-import { createProposer } from "./proposals.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
+import { noteLifeWithoutApi, whyBooting } from "../../shared/probes/life.ts";
+import { askMs, askQuorum } from "../../shared/probes/quorum.ts";
+import { canWorkersWitness } from "../../shared/probes/worker-witness.ts";
 import {
   type ApiOutage,
   apiOutageRecord,
@@ -29,8 +26,11 @@ import {
   lastNodeRecord,
   type MemberState,
   workerWitnessRecord,
-} from "./records.ts";
-import type { MemberSeen } from "./rules/quorum-loss.ts";
+} from "../../shared/records/control-plane.ts";
+import { maintenanceMarks } from "../../shared/rules/maintenance.ts";
+import type { MemberSeen } from "../../shared/rules/quorum-loss.ts";
+import { quorumLoss } from "./etcd-problems.ts";
+import { createProposer } from "./proposals.ts";
 
 const everyMs = 60_000;
 const outageEveryMs = 20_000;

@@ -1,10 +1,10 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { LightsoutError, type Problem, type RuntimeContext, type SiteController } from "#events";
-import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { explainFailure, readServerComponents } from "./components.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
+import { lastEtcdReading } from "../../shared/records/control-plane.ts";
+import { explainFailure, readServerComponents } from "../probes/components.ts";
 import { readControlPlanes } from "./machines.ts";
-import { lastEtcdReading } from "./records.ts";
 import { type PodsReading, staticPodProblems } from "./static-pods-problems.ts";
 
 const atOnce = 8;

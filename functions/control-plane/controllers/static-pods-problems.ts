@@ -1,8 +1,8 @@
 import { lightsout, listed, type Problem, patienceMs } from "#events";
-import type { ComponentFailure, ComponentState } from "./components.ts";
+import type { EtcdReading } from "../../shared/records/control-plane.ts";
+import type { ComponentFailure, ComponentState } from "../probes/components.ts";
 import { quorumLoss } from "./etcd-problems.ts";
 import type { ControlPlane } from "./machines.ts";
-import type { EtcdReading } from "./records.ts";
 
 /** What is known of the static pods of one control plane. */
 export interface PodsReading {

@@ -2,10 +2,10 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Command, ifAnswered, isOlder, minorOf, program } from "#events";
-import type { Ports } from "../define.ts";
-import { hideArgumentValues } from "../rules/talos-health.ts";
-import { serverComponents } from "../upgrade/rules/kubernetes-path.ts";
-import { talosctl } from "./talosctl.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { hideArgumentValues } from "../../shared/rules/talos-health.ts";
+import { serverComponents } from "../../shared/rules/upgrade/kubernetes-path.ts";
+import { talosctl } from "../controllers/talosctl.ts";
 
 type ComponentPorts = Pick<Ports, "cluster" | "configs" | "talos">;
 

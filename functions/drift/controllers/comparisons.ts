@@ -1,7 +1,7 @@
 import { bucketCopy, driftCheckRequested, hourMs, singleRecord, stableId, type Worker } from "#events";
-import { isOnTrial, type Trial, trialRecord } from "../fleet/trials.ts";
+import { isOnTrial, type Trial, trialRecord } from "../../shared/fleet/trials.ts";
+import { tokenOf, tokensIn } from "../../shared/rules/digest-tokens.ts";
 import { differs, type Survey, type Surveyed } from "./survey.ts";
-import { tokenOf, tokensIn } from "./tokens.ts";
 
 /** The states in which machines were last compared, and the run that did it. */
 interface Compared {

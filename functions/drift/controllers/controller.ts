@@ -1,6 +1,6 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { resyncMs, type SiteController, storeChanges, type Worker, withRest } from "#events";
-import { nodeChanges } from "../fleet/node-changes.ts";
+import { nodeChanges } from "../../shared/fleet/node-changes.ts";
 import { compareAfterTrials, compareChanged } from "./comparisons.ts";
 import { driftSource, findDrift } from "./problems.ts";
 import { propose } from "./proposals.ts";

@@ -18,10 +18,10 @@ import {
   type RuntimeContext,
   type StoredEntry,
 } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
-import { upgradeObstacle } from "../upgrade/rules/upgrade-path.ts";
+import { healthRecord } from "../../shared/records/diagnosis.ts";
+import { upgradeObstacle } from "../../shared/rules/upgrade/upgrade-path.ts";
+import type { Difference } from "../rules/differences.ts";
 import { findFailedRollouts } from "./failed-rollouts.ts";
-import type { Difference } from "./rules/differences.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";

@@ -1,9 +1,9 @@
 import { approvalDecided, outcomeOfRun, proposalSource, type RunSummary, readJournal, runIdOf, stableId, type Worker } from "#events";
+import { tokensIn } from "../../shared/rules/digest-tokens.ts";
 import { beginsWithinMs } from "./comparisons.ts";
 import { type Proposal, proposalRecord, readProposals, type Standing, standingOf } from "./standing.ts";
 import { isChanging, type Survey } from "./survey.ts";
 import { dataOf, eventOf, kinds, type Target, type Targets, targetsOf } from "./targets.ts";
-import { tokensIn } from "./tokens.ts";
 
 /** How many proposals are remembered whose targets are no longer declared. */
 const maxRemembered = 20;

@@ -1,5 +1,5 @@
 import { driftFound, driftGone, type EventDefinition, isEventOf, type RuntimeContext, shareReadings, upgradeRolledBack } from "#events";
-import type { Drift } from "../fleet/history.ts";
+import type { Drift } from "../../shared/fleet/history.ts";
 
 /** The drift and the rollbacks that events have reported, by machine. */
 export interface Reports {

@@ -1,7 +1,7 @@
 import type { RunOutcome, RuntimeContext } from "#events";
 import { bucketCopy, machineRecord } from "#events";
+import { tokensIn } from "../../shared/rules/digest-tokens.ts";
 import { type Kind, kinds, type Target, type Targets } from "./targets.ts";
-import { tokensIn } from "./tokens.ts";
 
 /** A rollout that Lightsout has proposed. It is stored before its event is sent. */
 export interface Proposal {

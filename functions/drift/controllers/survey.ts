@@ -2,10 +2,10 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import { talosRecord } from "#adapters/os/port.ts";
 import { bucketCopy, completeKey, mapInSlices, type RunSummary, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { readVersions } from "../operator/machine-versions.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { readVersions } from "../../shared/probes/machine-versions.ts";
+import { type Difference, differencesOf, type LastSeen } from "../rules/differences.ts";
 import { followReports } from "./reports.ts";
-import { type Difference, differencesOf, type LastSeen } from "./rules/differences.ts";
 
 export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
 

@@ -1,7 +1,7 @@
 import { configRolloutRequested, type EventDefinition, kubernetesUpgradeRequested, rolloutRequested } from "#events";
-import { statedIn } from "../rules/system-target.ts";
+import { tokenOf } from "../../shared/rules/digest-tokens.ts";
+import { statedIn } from "../../shared/rules/system-target.ts";
 import { differs, type Surveyed } from "./survey.ts";
-import { tokenOf } from "./tokens.ts";
 
 /** In the order in which they are proposed. */
 export const kinds = ["talos", "kubernetes", "configuration"] as const;

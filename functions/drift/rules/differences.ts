@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import type { Build } from "#adapters/os/port.ts";
 import { isOlder } from "#events";
-import { planSystem } from "../../rules/system-target.ts";
+import { planSystem } from "../../shared/rules/system-target.ts";
 import { inLabels, inTaints } from "./node-drift.ts";
 
 /** One way in which a machine differs from what is declared. `ahead`: it runs a newer version, which no upgrade changes. */

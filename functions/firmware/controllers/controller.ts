@@ -13,11 +13,11 @@ import {
   shareOf,
   withRest,
 } from "#events";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { nodeChanges } from "../fleet/node-changes.ts";
-import { createFlashes, flashRecord } from "./records.ts";
-import { afterNode, type FlashRecord, flashOf, flashText } from "./rules/flash.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { nodeChanges } from "../../shared/fleet/node-changes.ts";
+import { createFlashes, flashRecord } from "../../shared/records/firmware.ts";
+import { afterNode, type FlashRecord, flashOf, flashText } from "../../shared/rules/firmware/flash.ts";
+import { maintenanceMarks } from "../../shared/rules/maintenance.ts";
 
 const lastingMs = 60 * 60_000;
 const silentMs = 4 * 60_000;

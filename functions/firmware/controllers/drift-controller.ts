@@ -15,11 +15,11 @@ import {
   shareOf,
   withRest,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { declarationOf, type FirmwareDrift, firmwareDriftRecord, storeDrift } from "./drift-records.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { flashRecord } from "../../shared/records/firmware.ts";
+import { declarationOf, type FirmwareDrift, firmwareDriftRecord, storeDrift } from "../../shared/records/firmware-drift.ts";
+import { compareFirmware } from "../probes/read.ts";
 import { driftProblems, type Obstacle, unmatchedProblems } from "./problems.ts";
-import { compareFirmware } from "./read.ts";
-import { flashRecord } from "./records.ts";
 
 const everyMs = 60_000;
 const readEveryMs = 60 * 60_000;

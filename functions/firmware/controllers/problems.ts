@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { lightsout, listed, type Problem } from "#events";
-import type { FirmwareDrift } from "./drift-records.ts";
-import { differencesText } from "./rules/declared.ts";
+import type { FirmwareDrift } from "../../shared/records/firmware-drift.ts";
+import { differencesText } from "../../shared/rules/firmware/declared.ts";
 
 /** What to do first, for each reason why a rollout would be refused. */
 const obstacles = {

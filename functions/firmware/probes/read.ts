@@ -1,7 +1,7 @@
 import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
 import type { BiosSettings, BiosState, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
 import { present, RefusedError, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
 import {
   declaredFor,
   type FirmwareDifference,
@@ -9,7 +9,7 @@ import {
   settingDifferences,
   typedSettings,
   versionDifferences,
-} from "./rules/declared.ts";
+} from "../../shared/rules/firmware/declared.ts";
 
 type ReadPorts = Pick<Ports, "inventory" | "power">;
 

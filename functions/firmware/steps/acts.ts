@@ -1,7 +1,7 @@
 import type { BiosSettings, Firmware, TaskQuery, TaskReceipt, TaskRef, UploadProgress } from "#adapters/power/firmware/port.ts";
 import { type Act, DeviceError, explain, GateClosedError, type Observation, type Permit, RefusedError, UnsupportedError } from "#events";
-import type { Update } from "../rules/change.ts";
-import { settingDifferences } from "../rules/declared.ts";
+import type { Update } from "../../shared/rules/firmware/change.ts";
+import { settingDifferences } from "../../shared/rules/firmware/declared.ts";
 
 /** A request to a BMC, and how to find its task. */
 export interface BmcRequest {

@@ -1,13 +1,13 @@
 import { drillPassed, present, type Step } from "#events";
-import type { Ports } from "../../define.ts";
-import { calibrate } from "../../drill/steps/calibrate.ts";
-import { hardwareOf } from "../../fleet/drills.ts";
-import { stayOff } from "../../fragments/power.ts";
-import { type Before, noteBefore, noteBootId, proveReturned } from "../../fragments/service.ts";
-import { prefixed } from "../../fragments/steps.ts";
-import { askWhileSwitchedOff, switchOff } from "../../fragments/switch-off.ts";
-import { switchOn } from "../../fragments/switch-on.ts";
-import { bootTimeout } from "../../probes/lost.ts";
+import { calibrate } from "../../power/steps/drill/calibrate.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { hardwareOf } from "../../shared/fleet/drills.ts";
+import { bootTimeout } from "../../shared/probes/lost.ts";
+import { stayOff } from "../../shared/steps/power.ts";
+import { type Before, noteBefore, noteBootId, proveReturned } from "../../shared/steps/service.ts";
+import { prefixed } from "../../shared/steps/steps.ts";
+import { askWhileSwitchedOff, switchOff } from "../../shared/steps/switch-off.ts";
+import { switchOn } from "../../shared/steps/switch-on.ts";
 
 export type UpdatePorts = Parameters<typeof switchOff>[3] & Parameters<typeof calibrate>[3] & Pick<Ports, "drills" | "restrictions">;
 

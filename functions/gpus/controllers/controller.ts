@@ -19,11 +19,11 @@ import {
   type Stop,
   shareOf,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { lacksOf } from "../../shared/probes/gpus-offered.ts";
 import { addStreamed, withSerials } from "./faults.ts";
 import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
-import { lacksOf } from "./offered.ts";
 import { findInGpus } from "./problems.ts";
 
 /** How often the machines are divided among the Lightsout instances, and their Nodes are checked for changes. */

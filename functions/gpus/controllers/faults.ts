@@ -1,8 +1,8 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, maxGpuFaults, openFaults, stableId } from "#events";
+import { startMs } from "../../shared/probes/gpus-offered.ts";
+import { causeOf, hasFailedToStart, isRecoveryAction, isSerious, judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
-import { startMs } from "./offered.ts";
 import type { Reports } from "./reports.ts";
-import { causeOf, hasFailedToStart, isRecoveryAction, isSerious, judgeFault } from "./rules/gpu-verdict.ts";
 
 /** Signs of one GPU within this time of each other count as one fault. */
 const burstMs = 3 * 60_000;

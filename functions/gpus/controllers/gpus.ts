@@ -1,7 +1,7 @@
 import { type Clock, createGpuRecords, type EventStore, gpusRecord, type MachineGpus } from "#events";
+import type { Gpus } from "../../shared/ports/gpus.ts";
 import { changeFaults } from "./faults.ts";
 import { createInspect, type InspectPorts } from "./inspect.ts";
-import type { Gpus } from "./port.ts";
 
 /** @param options.picture the store as the fleet picture has it. Default: the store itself. */
 export function createGpus(options: {

@@ -10,13 +10,13 @@ import {
   type MachineGpus,
   openFaults,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import type { Gpus } from "../../shared/ports/gpus.ts";
+import { withOffered } from "../../shared/probes/gpus-offered.ts";
+import { isRecoveryAction, judgeFault, judgeSign } from "../../shared/rules/gpus/gpu-verdict.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
-import { withOffered } from "./offered.ts";
-import type { Gpus } from "./port.ts";
 import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
-import { isRecoveryAction, judgeFault, judgeSign } from "./rules/gpu-verdict.ts";
 
 export type InspectPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 

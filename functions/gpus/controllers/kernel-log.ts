@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { type GpuSign, harmless, type KernelMarks } from "#events";
-import { judgeSign } from "./rules/gpu-verdict.ts";
+import { judgeSign } from "../../shared/rules/gpus/gpu-verdict.ts";
 
 // The lines are those of NVIDIA's driver (github.com/NVIDIA/open-gpu-kernel-modules). Every pattern is anchored at the start of the
 // message, because later parts hold the name of a process, which any workload can choose.

@@ -9,10 +9,10 @@ import {
   type Problem,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { setAside } from "./rules/gpu-repair.ts";
-import { causeCodeOf, type GpuVerdict, judgeFault, needsRepair } from "./rules/gpu-verdict.ts";
-import type { Remedy } from "./rules/xids.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { setAside } from "../../shared/rules/gpus/gpu-repair.ts";
+import { causeCodeOf, type GpuVerdict, judgeFault, needsRepair } from "../../shared/rules/gpus/gpu-verdict.ts";
+import type { Remedy } from "../../shared/rules/gpus/xids.ts";
 
 /** How long a repair may take to begin, and how long a log may be unreadable, before a problem is reported. */
 const patienceMs = 10 * 60_000;

@@ -1,10 +1,10 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
 import { alertsRecord, type EventStore, type GpuSign, type MachineGpus, onDeviceFailure, stableId, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import type { GpuHint } from "../../shared/ports/gpus.ts";
+import { lacksOf, nodeWithGpus, startMs } from "../../shared/probes/gpus-offered.ts";
+import { judgeSign } from "../../shared/rules/gpus/gpu-verdict.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
-import { lacksOf, nodeWithGpus, startMs } from "./offered.ts";
-import type { GpuHint } from "./port.ts";
-import { judgeSign } from "./rules/gpu-verdict.ts";
 
 // The signs that do not come from the kernel's log.
 

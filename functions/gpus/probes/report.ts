@@ -1,8 +1,8 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { explain, type Gpu, type GpuFault, type GpuSign, harmless } from "#events";
-import type { Ports } from "../define.ts";
-import { levelNames } from "../rules/ladder.ts";
-import { causeOf, judgeFault } from "./rules/gpu-verdict.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { causeOf, judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
+import { levelNames } from "../../shared/rules/ladder.ts";
 
 export type Reporting = Pick<Ports, "inventory" | "gpus" | "power" | "cluster" | "history" | "gpuRepairs">;
 

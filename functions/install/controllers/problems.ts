@@ -1,6 +1,6 @@
 import { createSeenHealthy, lightsout, type Problem, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
 
 type Sources = Pick<Ports, "configs" | "inventory" | "kubeconfig">;
 

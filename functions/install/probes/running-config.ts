@@ -1,6 +1,6 @@
 import { copyIdOf, type FollowedSystem, type KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { compareIdentity, LightsoutError, present } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
 
 const components: readonly KubernetesComponent[] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"];
 

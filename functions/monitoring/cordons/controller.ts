@@ -12,10 +12,10 @@ import {
   type SiteController,
   withRest,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { nodeChanges } from "../fleet/node-changes.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { shouldServe } from "../fleet/status.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { nodeChanges } from "../../shared/fleet/node-changes.ts";
+import { readFacts } from "../../shared/fleet/read-facts.ts";
+import { shouldServe } from "../../shared/fleet/status.ts";
 
 /** When Lightsout first saw someone else's cordon. Kubernetes does not record that time reliably. */
 interface CordonRecord {

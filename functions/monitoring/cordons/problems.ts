@@ -11,7 +11,7 @@ import {
   program,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
 
 /** The command that lists the admission webhooks and policies, which can reject a change to a Node. */
 export const listAdmission: Command = program(

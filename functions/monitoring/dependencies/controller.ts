@@ -8,7 +8,7 @@ import {
   type RuntimeContext,
   type SiteController,
 } from "#events";
-import { trustNow } from "../fleet/restrictions.ts";
+import { trustNow } from "../../shared/fleet/restrictions.ts";
 import { describeDependency } from "./problems.ts";
 import { faultOf, keepDependencies, subjectOf } from "./records.ts";
 import type { ClusterAddresses, Dependency } from "./rules/find.ts";

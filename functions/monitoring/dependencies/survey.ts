@@ -1,8 +1,8 @@
 import type { Resolver } from "#adapters/dns/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
-import { isIndispensable } from "../probes/etcd-picture.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
+import { isIndispensable } from "../../shared/probes/etcd-picture.ts";
+import { isCutByOutlets } from "../../shared/rules/mains.ts";
 import { type ClusterAddresses, type Dependency, type Endpoint, findDependencies } from "./rules/find.ts";
 
 /** What Lightsout connects to, and how the names are resolved. */

@@ -11,11 +11,11 @@ import {
   type RuntimeContext,
   type Stop,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { healthRecord } from "../diagnosis/records.ts";
-import { readFacts } from "../fleet/read-facts.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { readFacts } from "../../shared/fleet/read-facts.ts";
+import { healthRecord } from "../../shared/records/diagnosis.ts";
+import { coverageKey, coverageRecords, readOutageLog } from "../../shared/records/outages.ts";
 import { createRecorder } from "./recorder.ts";
-import { coverageKey, coverageRecords, readOutageLog } from "./records.ts";
 import { withNode } from "./rules/machine-log.ts";
 import { heartbeatMs, staleMs, withWatched } from "./rules/spans.ts";
 import { createSightings, type Sighting } from "./sightings.ts";

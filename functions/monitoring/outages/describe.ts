@@ -1,13 +1,13 @@
 import { hasEnded, isShuttingDown, workloadsOn } from "#adapters/cluster/port.ts";
 import { diagnosisCodes, type OutageCause } from "#adapters/operator/port.ts";
 import { createRuns, createStorms, ignoreDeviceFailure, type RuntimeContext, readJournal } from "#events";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { type MachineFacts, statusOf } from "../fleet/status.ts";
-import { lateMs } from "../recovery/rules/evidence.ts";
-import { fleet } from "../rules/storms.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type MachineFacts, statusOf } from "../../shared/fleet/status.ts";
+import { maintenanceMarks } from "../../shared/rules/maintenance.ts";
+import type { MachineLog, OutageRecord, Span } from "../../shared/rules/outage.ts";
+import { lateMs } from "../../shared/rules/recovery/evidence.ts";
+import { fleet } from "../../shared/rules/storms.ts";
 import { newVersionsAt } from "./rules/machine-log.ts";
-import type { MachineLog, OutageRecord, Span } from "./rules/outage.ts";
 import {
   causeInRuns,
   enderOf,

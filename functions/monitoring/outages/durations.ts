@@ -1,7 +1,7 @@
 import { type OutageHistogram, outageBucketSeconds } from "#adapters/operator/port.ts";
 import type { RuntimeContext } from "#events";
+import type { OutageRecord } from "../../shared/rules/outage.ts";
 import { podsFreedMs, recoveryMs, waitedMs } from "./rules/durations.ts";
-import type { OutageRecord } from "./rules/outage.ts";
 
 type Instance = Pick<RuntimeContext, "picture">;
 

@@ -1,6 +1,6 @@
 import { bucketCopy, powerRecord, type RuntimeContext, type Watts, wattsKey } from "#events";
-import { type Learned, learnedKey } from "../fleet/records.ts";
-import type { MachineLog } from "./rules/outage.ts";
+import { type Learned, learnedKey } from "../../shared/records/scaling.ts";
+import type { MachineLog } from "../../shared/rules/outage.ts";
 
 /** The watt-hours that a machine's current sleep has saved by `until`; `undefined` if its idle draw is unknown. */
 export type SleepSaving = (log: MachineLog, until: number, hasBooted: boolean) => number | undefined;

@@ -1,8 +1,8 @@
 import { type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext, type SiteController } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { coverageKey, patternsRecord, readOutageLog } from "../../shared/records/outages.ts";
+import type { OutageRecord } from "../../shared/rules/outage.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
-import { coverageKey, patternsRecord, readOutageLog } from "./records.ts";
-import type { OutageRecord } from "./rules/outage.ts";
 import { countedOutages, findPatterns, ownOutages, sharedTraits, stableWorkload } from "./rules/patterns.ts";
 
 const maxStored = 100;

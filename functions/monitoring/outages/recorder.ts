@@ -1,13 +1,13 @@
 import type { OutageCause } from "#adapters/operator/port.ts";
 import { isSameJson, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import type { MachineFacts } from "../fleet/status.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import type { MachineFacts } from "../../shared/fleet/status.ts";
+import { machineLogKey, machineLogs, outageKey, outageRecords } from "../../shared/records/outages.ts";
+import type { MachineLog, OutageRecord } from "../../shared/rules/outage.ts";
 import { createDescriber } from "./describe.ts";
 import { observeDurations } from "./durations.ts";
 import { readSleepSaving } from "./energy.ts";
-import { machineLogKey, machineLogs, outageKey, outageRecords } from "./records.ts";
 import { maxOutages, offKindOf, withNode, withOffEnded } from "./rules/machine-log.ts";
-import type { MachineLog, OutageRecord } from "./rules/outage.ts";
 import { type Sighting, stateOf } from "./sightings.ts";
 
 /** Applies a sighting to the log, and returns whether the machine has an open outage afterwards. Repeating it is safe. */

@@ -1,11 +1,11 @@
 import { type OutageReport, type OutageRow, outageCauseText, type ReportQuery } from "#adapters/operator/port.ts";
 import { createPause, LightsoutError, listed, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { machineLogKey, machineLogs, type OutageLog, readOutageLog, readPatterns } from "../../shared/records/outages.ts";
+import type { OffPeriod, OutageRecord, Span } from "../../shared/rules/outage.ts";
 import { readSleepSaving } from "./energy.ts";
-import { machineLogKey, machineLogs, type OutageLog, readOutageLog, readPatterns } from "./records.ts";
 import { availabilityOf, type MachineHistory, type Period, topCauses } from "./rules/availability.ts";
 import { waitedMs } from "./rules/durations.ts";
-import type { OffPeriod, OutageRecord, Span } from "./rules/outage.ts";
 import { clip, measureWithout, unobservedIn } from "./rules/spans.ts";
 import { timelineOf } from "./rules/timeline.ts";
 

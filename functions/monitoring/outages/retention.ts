@@ -1,8 +1,8 @@
 import { type Controller, type Round, type RuntimeContext, shareOf } from "#events";
-import type { Ports } from "../define.ts";
-import { machineLogKey, machineLogs, outageKey, outageRecords, readOutageLog } from "./records.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { machineLogKey, machineLogs, outageKey, outageRecords, readOutageLog } from "../../shared/records/outages.ts";
+import { type MachineLog, retentionMs } from "../../shared/rules/outage.ts";
 import { withOffEnded } from "./rules/machine-log.ts";
-import { type MachineLog, retentionMs } from "./rules/outage.ts";
 import { waitsIn } from "./rules/runs.ts";
 
 const atOnce = 8;

@@ -1,6 +1,6 @@
 import { cordonedByUs, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import type { RuntimeContext } from "#events";
-import { lateMs } from "../recovery/rules/evidence.ts";
+import { lateMs } from "../../shared/rules/recovery/evidence.ts";
 
 /** A change of a machine's Node. `returning` is Ready, but cordoned by Lightsout or tainted out of service. */
 export interface Sighting {

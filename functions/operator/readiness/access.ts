@@ -11,8 +11,8 @@ import {
   problemId,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { awaitsBootstrap } from "../install/problems.ts";
+import { awaitsBootstrap } from "../../install/controllers/problems.ts";
+import type { Ports } from "../../shared/define/define.ts";
 
 type AccessPorts = Pick<Ports, "cluster" | "configs" | "inventory" | "kubeconfig" | "talos">;
 

@@ -1,6 +1,6 @@
 import { answerOrReason, bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, shareOf } from "#events";
-import type { Ports } from "../define.ts";
-import { hindranceOfActivity } from "../recovery/rules/preconditions.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { hindranceOfActivity } from "../../shared/rules/recovery/preconditions.ts";
 import { hindranceRecord } from "./records.ts";
 
 const roundMs = 2 * 60_000;

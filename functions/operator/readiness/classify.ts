@@ -1,6 +1,6 @@
 import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
 import { defineTimers, type RuntimeContext } from "#events";
-import { type ReasonKey, reasonOf } from "./rules/reasons.ts";
+import { type ReasonKey, reasonOf } from "../../shared/rules/readiness-reasons.ts";
 
 /** Why a machine would not be recovered automatically. */
 export interface Unready {

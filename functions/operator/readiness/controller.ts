@@ -1,5 +1,5 @@
 import { type AttentionEntry, type Controller, type Problem, resyncMs, traitsOf } from "#events";
-import { createVerdictCache } from "../operator/verdict-cache.ts";
+import { createVerdictCache } from "../verdict-cache.ts";
 import { readinessProblems } from "./problems.ts";
 import { keepSurvey, type SurveySources, surveyReadiness } from "./survey.ts";
 

@@ -1,14 +1,14 @@
 import type { BucketCopy } from "#events";
-import { flashRecord } from "../firmware/records.ts";
-import { flashOf } from "../firmware/rules/flash.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { trustNow } from "../fleet/restrictions.ts";
-import { shouldServe } from "../fleet/status.ts";
-import type { FleetView } from "../operator/fleet-view.ts";
-import type { Objection } from "../operator/preflight.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { readFacts } from "../../shared/fleet/read-facts.ts";
+import { trustNow } from "../../shared/fleet/restrictions.ts";
+import { shouldServe } from "../../shared/fleet/status.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
+import { flashRecord } from "../../shared/records/firmware.ts";
+import { flashOf } from "../../shared/rules/firmware/flash.ts";
+import { isReasonKey } from "../../shared/rules/readiness-reasons.ts";
+import type { FleetView } from "../fleet-view.ts";
+import type { Objection } from "../preflight.ts";
 import type { Unready } from "./classify.ts";
-import { isReasonKey } from "./rules/reasons.ts";
 
 /** A guard's objection, or a dependency that has failed. */
 export interface Obstacle extends Omit<Unready, "state">, Pick<Objection, "says"> {

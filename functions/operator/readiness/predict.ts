@@ -14,19 +14,19 @@ import {
   standingLeftOff,
   worstVerdict,
 } from "#events";
-import { lastEtcdReading } from "../control-plane/records.ts";
-import { faultOf, selfHostedBy } from "../dependencies/records.ts";
-import type { Role } from "../dependencies/rules/find.ts";
-import { isSilentUnnoticed } from "../fleet/leases.ts";
-import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
-import { isOnTrial, trialRecord } from "../fleet/trials.ts";
-import type { FleetView } from "../operator/fleet-view.ts";
-import type { Objection } from "../operator/preflight.ts";
-import { type RecoveryPath, recoveryPathsIn } from "../operator/recovery-path.ts";
-import { hindranceOfDiagnosis, withoutAddress } from "../recovery/rules/preconditions.ts";
-import { whyApiIsUnstable } from "../recovery/unstable-api.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
-import { faultsRecord, isUnusable } from "../supervision/records.ts";
+import { faultOf, selfHostedBy } from "../../monitoring/dependencies/records.ts";
+import type { Role } from "../../monitoring/dependencies/rules/find.ts";
+import { faultsRecord, isUnusable } from "../../monitoring/supervision/records.ts";
+import { whyApiIsUnstable } from "../../recovery/controllers/unstable-api.ts";
+import { isSilentUnnoticed } from "../../shared/fleet/leases.ts";
+import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
+import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
+import { lastEtcdReading } from "../../shared/records/control-plane.ts";
+import { isCutByOutlets } from "../../shared/rules/mains.ts";
+import { hindranceOfDiagnosis, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
+import type { FleetView } from "../fleet-view.ts";
+import type { Objection } from "../preflight.ts";
+import { type RecoveryPath, recoveryPathsIn } from "../recovery-path.ts";
 import { createClassifier, type Unready } from "./classify.ts";
 import { createObstacles, type Obstacle } from "./obstacles.ts";
 import { hindranceRecord } from "./records.ts";

@@ -1,8 +1,8 @@
 import { type Advice, isDistrusted, lightsout, type Problem, patienceMs, sameUuid } from "#events";
-import { statusOf } from "../fleet/status.ts";
-import { replacedBoard } from "../rules/identity.ts";
+import { statusOf } from "../../shared/fleet/status.ts";
+import { replacedBoard } from "../../shared/rules/identity.ts";
+import { reasonOf } from "../../shared/rules/readiness-reasons.ts";
 import { isFault, readinessFor } from "./classify.ts";
-import { reasonOf } from "./rules/reasons.ts";
 import type { Surveyed } from "./survey.ts";
 
 function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {

@@ -1,5 +1,5 @@
 import { machineRecord } from "#events";
-import type { Hindrance } from "../recovery/rules/preconditions.ts";
+import type { Hindrance } from "../../shared/rules/recovery/preconditions.ts";
 
 /** The last activity of a serving machine's BMC that would block a power cycle. `since` is in wall clock milliseconds. */
 export const hindranceRecord = machineRecord<Hindrance & { readonly machine: string; readonly since: number }>("seen", "hindrance.");

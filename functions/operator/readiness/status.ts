@@ -11,8 +11,8 @@ import {
   mapInSlices,
   withinOr,
 } from "#events";
-import { waitsForPerson } from "../fleet/fleet.ts";
-import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
+import { waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isFault, readinessFor } from "./classify.ts";
 import { type Surveyed, type SurveySources, servesUnprotected, surveyReadiness } from "./survey.ts";
 

@@ -1,11 +1,11 @@
 import type { Readiness } from "#adapters/operator/port.ts";
 import { type FleetPicture, type Guard, mapInSlices, type RuntimeContext } from "#events";
-import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { type FleetSources, viewFleet } from "../operator/fleet-view.ts";
-import { createObjections } from "../operator/objections.ts";
-import { readShownFacts } from "../operator/shown-facts.ts";
-import type { VerdictCache } from "../operator/verdict-cache.ts";
-import { needsForcedDrill } from "../rules/drill.ts";
+import { type MachineFacts, shouldServe } from "../../shared/fleet/status.ts";
+import { needsForcedDrill } from "../../shared/rules/drill.ts";
+import { type FleetSources, viewFleet } from "../fleet-view.ts";
+import { createObjections } from "../objections.ts";
+import { readShownFacts } from "../shown-facts.ts";
+import type { VerdictCache } from "../verdict-cache.ts";
 import { readinessFor } from "./classify.ts";
 import { createPrediction } from "./predict.ts";
 

@@ -1,6 +1,6 @@
 import type { MachineHistory, Series, SiteHistory } from "#adapters/operator/port.ts";
 import { type Controller, createRecords, dayMs, encodeToken, forEachConcurrently, isSameJson, type RuntimeContext } from "#events";
-import type { Ports } from "../../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
 import { drawOf, viewCapacity } from "../capacity.ts";
 
 /** How often a sample is taken. */

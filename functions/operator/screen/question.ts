@@ -11,8 +11,8 @@ import {
   type RunSummary,
   waitsFor,
 } from "#events";
-import type { Member } from "../../fleet/fleet.ts";
-import { fieldsOf, lastFinding } from "../../rules/journals.ts";
+import type { Member } from "../../shared/fleet/fleet.ts";
+import { fieldsOf, lastFinding } from "../../shared/rules/journals.ts";
 
 const resultOf = (journal: readonly Entry[], step: string) =>
   journal.filter((entry) => entry.is === "done").findLast((entry) => entry.step === step);

@@ -15,9 +15,9 @@ import {
   undoneIn,
   waitsFor,
 } from "#events";
-import { actWords } from "../../previews/words.ts";
-import { fieldsOf, sawReady } from "../../rules/journals.ts";
-import type { TraitsById } from "../../rules/traits.ts";
+import { actWords } from "../../shared/previews/words.ts";
+import { fieldsOf, sawReady } from "../../shared/rules/journals.ts";
+import type { TraitsById } from "../../shared/rules/traits.ts";
 import { headlineOf } from "../story.ts";
 import { findingsOf, probeIn } from "./question.ts";
 import { guardWait, timeOf } from "./tiles.ts";

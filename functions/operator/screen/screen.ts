@@ -1,6 +1,6 @@
 import { redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
 import { cached, dayMs, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
-import { traitsById } from "../../rules/traits.ts";
+import { traitsById } from "../../shared/rules/traits.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { detailsOf, linesOf } from "./run.ts";

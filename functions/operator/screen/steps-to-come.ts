@@ -1,12 +1,12 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type Entry, type FunctionSpec, interruptionOf, type RuntimeContext } from "#events";
-import type { Ports } from "../../define.ts";
-import { generalPreview } from "../../previews/general.ts";
-import { act, actWords } from "../../previews/words.ts";
-import { isIndispensable } from "../../probes/etcd-picture.ts";
-import { isOfWake } from "../../rules/journals.ts";
-import type { PreviewMember, PreviewRun, PreviewStep } from "../../rules/preview.ts";
-import { traitsOf } from "../../rules/traits.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { generalPreview } from "../../shared/previews/general.ts";
+import { act, actWords } from "../../shared/previews/words.ts";
+import { isIndispensable } from "../../shared/probes/etcd-picture.ts";
+import { isOfWake } from "../../shared/rules/journals.ts";
+import type { PreviewMember, PreviewRun, PreviewStep } from "../../shared/rules/preview.ts";
+import { traitsOf } from "../../shared/rules/traits.ts";
 
 /** The sources needed to predict what a run will do. */
 export interface PlanSources {

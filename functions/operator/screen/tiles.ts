@@ -1,12 +1,12 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
 import { guardText, personText, powerFailureText, type RunSummary } from "#events";
-import type { Member } from "../../fleet/fleet.ts";
-import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
-import { judgeFault } from "../../gpus/rules/gpu-verdict.ts";
-import type { TraitsById } from "../../rules/traits.ts";
+import type { Member } from "../../shared/fleet/fleet.ts";
+import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../shared/fleet/status.ts";
+import type { VersionsOf } from "../../shared/probes/machine-versions.ts";
+import { judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
+import type { TraitsById } from "../../shared/rules/traits.ts";
 import { drawOf } from "../capacity.ts";
-import type { VersionsOf } from "../machine-versions.ts";
 
 /** Reads a time in ISO 8601, if there is one. */
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);

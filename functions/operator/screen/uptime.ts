@@ -12,10 +12,10 @@ import {
   type StoredEvent,
   switchesOff,
 } from "#events";
-import type { Ports } from "../../define.ts";
-import { readBoots } from "../../fleet/boots.ts";
-import { noticedMs } from "../../fleet/status.ts";
-import { sawReady } from "../../rules/journals.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { readBoots } from "../../shared/fleet/boots.ts";
+import { noticedMs } from "../../shared/fleet/status.ts";
+import { sawReady } from "../../shared/rules/journals.ts";
 import { everyMs, samplesOf } from "./history.ts";
 
 type Span = readonly [from: number, to: number];

@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { lastAct, lastDisruption, outcomeOf, type Runs, type RuntimeContext, readJournal, switchesOn } from "#events";
-import { changesFirmware } from "../firmware/rules/journal.ts";
-import { type Boot, noteBoot } from "../fleet/boots.ts";
-import { lateMs } from "./rules/evidence.ts";
+import { type Boot, noteBoot } from "../../shared/fleet/boots.ts";
+import { changesFirmware } from "../../shared/rules/firmware/journal.ts";
+import { lateMs } from "../../shared/rules/recovery/evidence.ts";
 
 /** The boot that a machine was last seen in. Times are on the wall clock. */
 interface Running {

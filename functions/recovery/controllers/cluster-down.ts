@@ -10,8 +10,8 @@ import {
   plural,
   type RuntimeContext,
 } from "#events";
-import { quorumLoss } from "../control-plane/etcd-problems.ts";
-import { apiOutageRecord, lastEtcdReading, type MemberState } from "../control-plane/records.ts";
+import { quorumLoss } from "../../control-plane/controllers/etcd-problems.ts";
+import { apiOutageRecord, lastEtcdReading, type MemberState } from "../../shared/records/control-plane.ts";
 
 /** Adds the control planes that do not respond, and what happens to each. */
 function withSilent(problem: Problem, silent: readonly (readonly [string, MemberState])[]): Problem {

@@ -21,10 +21,10 @@ import {
   type Stop,
   stableId,
 } from "#events";
-import { createTrials, isOnTrial } from "../fleet/trials.ts";
-import { awaitsManualReboot } from "../rules/journals.ts";
+import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import { createTrials, isOnTrial } from "../../shared/fleet/trials.ts";
+import { awaitsManualReboot } from "../../shared/rules/journals.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
-import type { Evidence } from "./evidence.ts";
 import { createGapWatch } from "./gaps.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";

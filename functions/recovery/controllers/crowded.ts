@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { BaseContext } from "#events";
-import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { withLateAsUnknown } from "../../shared/rules/recovery/evidence.ts";
+import { fleet, type StormLimits, stormsIn } from "../../shared/rules/storms.ts";
 import { fromPicture, readOutage, withFailureTimes } from "./outage.ts";
-import { withLateAsUnknown } from "./rules/evidence.ts";
 
 /**
  * Returns a test for whether a machine is one of too many with a late lease. Unlike the test for a mass failure, this one also counts

@@ -16,8 +16,8 @@ import {
   readJournal,
   wakeRequested,
 } from "#events";
-import type { NotedBefore } from "../probes/late-return.ts";
-import type { TalosVerdict } from "../probes/talos-health.ts";
+import type { NotedBefore } from "../../shared/probes/late-return.ts";
+import type { TalosVerdict } from "../../shared/probes/talos-health.ts";
 import {
   agentsIn,
   bootIdIn,
@@ -28,7 +28,7 @@ import {
   readySteps,
   systemIn,
   talosFaultSuffix,
-} from "../rules/journals.ts";
+} from "../../shared/rules/journals.ts";
 
 /** A run that has left a mark or a quarantine. */
 export interface EndedRun {

@@ -1,7 +1,7 @@
 import { hourMs, lightsout, type Problem, type RuntimeContext } from "#events";
-import { listAdmission } from "../cordons/problems.ts";
-import type { Ports } from "../define.ts";
-import { failedTaintRecord } from "../fleet/fences.ts";
+import { listAdmission } from "../../monitoring/cordons/problems.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { failedTaintRecord } from "../../shared/fleet/fences.ts";
 
 /**
  * Reports a failed out-of-service taint for a day. Only the next fence can show that the cause is fixed, so after an hour the severity

@@ -1,8 +1,8 @@
 // Detects a BMC that reports Off while the machine's kubelet still renews its lease.
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type Disproof, milliseconds, noteDisproved, type PowerSeen, powerRecord, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { askBmc } from "../probes/mains.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { askBmc } from "../../shared/probes/mains.ts";
 
 /** A fresh Off reading that waits for a renewal of the lease. */
 interface Comparison {

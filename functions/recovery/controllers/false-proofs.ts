@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { bucketCopy, encodeToken, type LedgerEntry, lightsout, type Problem, type ProblemSource, type RuntimeContext } from "#events";
-import { fenceRecord } from "../fleet/fences.ts";
-import { signalRecord } from "./evidence.ts";
+import { fenceRecord } from "../../shared/fleet/fences.ts";
+import { signalRecord } from "../../shared/fleet/loss-evidence.ts";
 
 /** Lists the machines that kept running after their BMC had reported Off, until they are released from the quarantine that follows. */
 export function findFalseProofs({ picture }: Pick<RuntimeContext, "picture">, inventory: Inventory): ProblemSource {

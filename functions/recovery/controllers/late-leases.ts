@@ -8,12 +8,12 @@ import {
   resyncMs,
   type SiteController,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type Lease, leaseTimers } from "../fleet/leases.ts";
-import type { StormLimits } from "../rules/storms.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Lease, leaseTimers } from "../../shared/fleet/leases.ts";
+import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import { lateMs, renewalMs } from "../../shared/rules/recovery/evidence.ts";
+import type { StormLimits } from "../../shared/rules/storms.ts";
 import { findCrowded } from "./crowded.ts";
-import type { Evidence } from "./evidence.ts";
-import { lateMs, renewalMs } from "./rules/evidence.ts";
 import { createSuspect, type Findings, type ProbedSuspect } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";

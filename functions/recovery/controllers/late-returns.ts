@@ -17,13 +17,13 @@ import {
   withRest,
   withTimeout,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { trustNow } from "../fleet/restrictions.ts";
-import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { isReporting, whyNotReturned } from "../probes/late-return.ts";
-import { createPodsProbe } from "../probes/takes-pods.ts";
-import { judgeTalos } from "../probes/talos-health.ts";
-import { heldByNode, holdText } from "../rules/holds.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { trustNow } from "../../shared/fleet/restrictions.ts";
+import { isServing, nodeWithGpus } from "../../shared/probes/gpus-offered.ts";
+import { isReporting, whyNotReturned } from "../../shared/probes/late-return.ts";
+import { createPodsProbe } from "../../shared/probes/takes-pods.ts";
+import { judgeTalos } from "../../shared/probes/talos-health.ts";
+import { heldByNode, holdText } from "../../shared/rules/holds.ts";
 import { type EndedRun, readEndedRun, setBy } from "./ended-runs.ts";
 
 const atOnce = 16;

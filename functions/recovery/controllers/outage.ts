@@ -15,16 +15,16 @@ import {
   type Switched,
   switchesOn,
 } from "#events";
-import { blackoutRecord } from "../blackout/records.ts";
-import { type Blackout, isInBlackout } from "../blackout/rules/blackout.ts";
-import { lastRenewal } from "../fleet/leases.ts";
-import { leftAlone } from "../fleet/restrictions.ts";
-import { bootTimeout } from "../probes/lost.ts";
-import { disrupts, recovers } from "../rules/acts.ts";
-import { annotationText } from "../rules/holds.ts";
-import { failureTime, fleet, isBeyondMost, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
-import { wakesOnly } from "../rules/ways.ts";
-import { lateMs } from "./rules/evidence.ts";
+import { lastRenewal } from "../../shared/fleet/leases.ts";
+import { leftAlone } from "../../shared/fleet/restrictions.ts";
+import { bootTimeout } from "../../shared/probes/lost.ts";
+import { blackoutRecord } from "../../shared/records/blackout.ts";
+import { disrupts, recovers } from "../../shared/rules/acts.ts";
+import { type Blackout, isInBlackout } from "../../shared/rules/blackout.ts";
+import { annotationText } from "../../shared/rules/holds.ts";
+import { lateMs } from "../../shared/rules/recovery/evidence.ts";
+import { failureTime, fleet, isBeyondMost, type Outage, type StormLimits, stormsIn } from "../../shared/rules/storms.ts";
+import { wakesOnly } from "../../shared/rules/ways.ts";
 
 /** What an outage is read from. */
 export type OutageSources = Pick<

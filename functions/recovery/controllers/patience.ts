@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type BucketCopy, bucketCopy, type Duration, milliseconds, type RuntimeContext, settingsOf } from "#events";
-import { bootsIn, firmwareIn, recentColdBoots } from "../fleet/boots.ts";
-import { learnPatience } from "./rules/patience.ts";
+import { bootsIn, firmwareIn, recentColdBoots } from "../../shared/fleet/boots.ts";
+import { learnPatience } from "../../shared/rules/recovery/patience.ts";
 
 type Records = ReadonlyMap<string, { readonly value: unknown }>;
 

@@ -12,12 +12,12 @@ import {
   type SiteController,
   watchAll,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fence, fenceRecord } from "../fleet/fences.ts";
-import type { Evidence } from "./evidence.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Fence, fenceRecord } from "../../shared/fleet/fences.ts";
+import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import { createOldBootTest } from "../../shared/rules/recovery/evidence.ts";
 import { createFalseOffs } from "./false-offs.ts";
 import { findFalseProofs } from "./false-proofs.ts";
-import { createOldBootTest } from "./rules/evidence.ts";
 
 const everyMs = 5000;
 

@@ -1,6 +1,6 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import { endCut, endLoss, forEachConcurrently, nodeReady, nodeSick, type Runs, type RuntimeContext, stableId } from "#events";
-import { isStale } from "./rules/evidence.ts";
+import { isStale } from "../../shared/rules/recovery/evidence.ts";
 
 /** Publishes what Nodes report about themselves: `node-sick` and `node-ready`. */
 interface ReadyEvents {

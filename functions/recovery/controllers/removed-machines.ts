@@ -1,5 +1,5 @@
 import { type Controller, type Incident, type RuntimeContext, shareOf } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../shared/define/define.ts";
 
 /**
  * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all Lightsout

@@ -9,8 +9,8 @@ import {
   type RuntimeContext,
   resyncMs,
 } from "#events";
-import type { ProbePorts } from "../probes/lost.ts";
-import { type Evidence, signalRecord } from "./evidence.ts";
+import { type Evidence, signalRecord } from "../../shared/fleet/loss-evidence.ts";
+import type { ProbePorts } from "../../shared/probes/lost.ts";
 
 /**
  * When to read the signal again. A signal of the kind `stage` can still advance soon after a boot. Later, only a cleared log or a restart

@@ -1,6 +1,6 @@
 import { bucketCopy, lightsout, listed, type Problem, type RuntimeContext, type Storm } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
-import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../rules/storms.ts";
+import { healthRecord } from "../../shared/records/diagnosis.ts";
+import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../../shared/rules/storms.ts";
 
 /**
  * Describes a mass failure, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network.

@@ -1,8 +1,8 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, resyncMs, type Storm } from "#events";
-import { blackoutRecord } from "../blackout/records.ts";
-import { fleet, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { blackoutRecord } from "../../shared/records/blackout.ts";
+import { fleet, nextStorms, type StormLimits, stormsIn } from "../../shared/rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 import { stormProblem } from "./storm-problem.ts";
 

@@ -1,8 +1,8 @@
 import type { BootSignalKind, BootSignals } from "#adapters/power/port.ts";
 import { answerOrReason, type Clock, milliseconds } from "#events";
-import type { ProbePorts } from "../probes/lost.ts";
-import type { Suspect } from "./evidence.ts";
-import { hasMoved, maxGapMs, type Verdict } from "./rules/evidence.ts";
+import type { Suspect } from "../../shared/fleet/loss-evidence.ts";
+import type { ProbePorts } from "../../shared/probes/lost.ts";
+import { hasMoved, maxGapMs, type Verdict } from "../../shared/rules/recovery/evidence.ts";
 
 /** What is known about a machine when its lease becomes late. Times are on the monotonic clock. */
 export interface Suspicion {

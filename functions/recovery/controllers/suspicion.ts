@@ -1,10 +1,10 @@
 import { hasEnded, hasEvictionCordon, isShuttingDown, type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
 import { milliseconds, powerRecord, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { readFirmware } from "../fleet/boots.ts";
-import type { Lease } from "../fleet/leases.ts";
-import type { Evidence } from "./evidence.ts";
-import { type Calibration, canMove, hungAfterMs, validCalibration } from "./rules/evidence.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { readFirmware } from "../../shared/fleet/boots.ts";
+import type { Lease } from "../../shared/fleet/leases.ts";
+import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import { type Calibration, canMove, hungAfterMs, validCalibration } from "../../shared/rules/recovery/evidence.ts";
 import type { Suspicion } from "./suspect.ts";
 
 /** How long after its last lease a calibrated machine may be forced off. A configured `patience` is the minimum. */

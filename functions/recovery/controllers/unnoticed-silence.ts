@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { filterAsync, groupByPlace, lightsout, type Problem, type RuntimeContext } from "#events";
-import { isSilentUnnoticed } from "../fleet/leases.ts";
+import { isSilentUnnoticed } from "../../shared/fleet/leases.ts";
 
 /** Reports machines whose lease is minutes late while their Node stays Ready. No recovery starts for them. */
 export async function findUnnoticedSilence(runtime: RuntimeContext, nodes: readonly NodeView[], inventory: Inventory): Promise<Problem[]> {

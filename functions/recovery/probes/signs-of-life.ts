@@ -1,6 +1,6 @@
 import { answerOrReason } from "#events";
-import type { Ports } from "../define.ts";
-import { withoutAddress } from "../recovery/rules/preconditions.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
 
 /** Why a machine does not count as silent; `undefined` if it does. A machine that refuses connections has a running kernel and network. */
 export async function whyNotSilent(machine: string, { os }: Pick<Ports, "os">, signal: AbortSignal): Promise<string | undefined> {

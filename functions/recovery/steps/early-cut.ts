@@ -1,6 +1,6 @@
 import { type Act, GateClosedError, needlessCode, type Observation, RefusedError, type Step } from "#events";
-import { prefixed } from "../../fragments/steps.ts";
-import { noteMark } from "../../probes/life.ts";
+import { noteMark } from "../../shared/probes/life.ts";
+import { prefixed } from "../../shared/steps/steps.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
 
 const revoked: Observation = {

@@ -1,8 +1,8 @@
 import { earlyEviction, type PodIdentity } from "#adapters/cluster/port.ts";
 import { listed, type Step } from "#events";
-import type { Ports } from "../../define.ts";
-import { whyNotSilent } from "../life.ts";
-import { isWorkload, whyPodStays } from "../rules/pods.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { whyNotSilent } from "../probes/signs-of-life.ts";
+import { isWorkload, whyPodStays } from "../rules/eviction/pods.ts";
 
 /** A machine that has not renewed its lease since `lease`. */
 interface Silence {

@@ -1,5 +1,5 @@
 import { type Act, isDeviceFailure, type Step } from "#events";
-import { type LifePorts, noteMark } from "../../probes/life.ts";
+import { type LifePorts, noteMark } from "../../shared/probes/life.ts";
 
 /**
  * Wraps `step` so that a BMC that does not respond to the reading before a power-off is recorded as silent. No guard runs while that

@@ -19,17 +19,17 @@ import {
   storeChanges,
   withRest,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { nodeChanges } from "../fleet/node-changes.ts";
-import { isOnTrial, trialRecord } from "../fleet/trials.ts";
-import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
-import { rebootRequestRecord } from "../gpus/repairs.ts";
-import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
-import { seriousFaults } from "../gpus/rules/gpu-storms.ts";
-import { isClusterOnly } from "../rules/precedence.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { nodeChanges } from "../../shared/fleet/node-changes.ts";
+import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
+import { rebootRequestRecord } from "../../shared/ports/gpu-repairs.ts";
+import { repairRecord } from "../../shared/records/repair.ts";
+import { repairsGpus } from "../../shared/rules/gpus/gpu-repair.ts";
+import { seriousFaults } from "../../shared/rules/gpus/gpu-storms.ts";
+import { isClusterOnly } from "../../shared/rules/precedence.ts";
+import { attemptsFor, decideRepair, type RepairRecord, repairsSick } from "../../shared/rules/repair.ts";
+import { gpuNeedOf, trackRequest } from "./gpu-needs.ts";
 import { type DueRepair, publishIfDue } from "./need.ts";
-import { repairRecord } from "./records.ts";
-import { attemptsFor, decideRepair, type RepairRecord, repairsSick } from "./rules/repair.ts";
 import { keepSickStorms } from "./storms.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;

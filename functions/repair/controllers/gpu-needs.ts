@@ -9,11 +9,11 @@ import {
   type Problem,
   rebootLabelled,
 } from "#events";
-import type { Ports } from "../define.ts";
-import type { DueRepair } from "../repair/need.ts";
-import type { RebootRequest } from "./repairs.ts";
-import { faultsText, setAside } from "./rules/gpu-repair.ts";
-import { seriousFaults } from "./rules/gpu-storms.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import type { RebootRequest } from "../../shared/ports/gpu-repairs.ts";
+import { faultsText, setAside } from "../../shared/rules/gpus/gpu-repair.ts";
+import { seriousFaults } from "../../shared/rules/gpus/gpu-storms.ts";
+import type { DueRepair } from "./need.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "gpus" | "gpuRepairs" | "policy">;
 

@@ -14,8 +14,8 @@ import {
   type RuntimeContext,
   stableId,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { trustNow } from "../fleet/restrictions.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { trustNow } from "../../shared/fleet/restrictions.ts";
 
 /** A run that a machine needs. */
 export interface DueRepair {

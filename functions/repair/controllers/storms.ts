@@ -1,8 +1,8 @@
 import type { Diagnosis } from "#adapters/operator/port.ts";
 import { createStorms, type RuntimeContext, type Storm, type Storms } from "#events";
-import type { Ports } from "../define.ts";
-import { fromPicture, readOutage } from "../recovery/outage.ts";
-import { nextStorms, stormsIn } from "../rules/storms.ts";
+import { fromPicture, readOutage } from "../../recovery/controllers/outage.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { nextStorms, stormsIn } from "../../shared/rules/storms.ts";
 
 /** The parts of the runtime that are needed to detect mass failures. */
 export type StormRuntime = Pick<RuntimeContext, "clock" | "picture" | "specs" | "store">;

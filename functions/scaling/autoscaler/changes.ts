@@ -1,7 +1,7 @@
 import type { NodeName } from "#adapters/autoscaler/port.ts";
 import { listed, RefusedError } from "#events";
-import type { Ports } from "../define.ts";
-import { isInService, type Member, type Pool, staysAwake, whyNotWoken } from "../fleet/fleet.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { isInService, type Member, type Pool, staysAwake, whyNotWoken } from "../../shared/fleet/fleet.ts";
 import { isInGroup, type Order, type PoolState, providerIdOf, statusesIn, wakeable, whyLeftOut } from "./group.ts";
 
 /** The ports that the calls of cluster-autoscaler use. */

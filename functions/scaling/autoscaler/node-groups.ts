@@ -1,8 +1,8 @@
 import type { GroupsView, NodeGroups } from "#adapters/autoscaler/port.ts";
 import { cached, createControl, explain, minuteMs, RefusedError, type RuntimeContext, type Stop, withinOr } from "#events";
-import type { Pool } from "../fleet/fleet.ts";
-import { createStorageReader } from "../scaling/down.ts";
-import { clusterUnknownError } from "../scaling/planner.ts";
+import type { Pool } from "../../shared/fleet/fleet.ts";
+import { createStorageReader } from "../planner/down.ts";
+import { clusterUnknownError } from "../planner/planner.ts";
 import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from "./changes.ts";
 import { groupOf, poolsOf } from "./group.ts";
 import { createOrderKeeper, createOrders, type Submit } from "./orders.ts";

@@ -12,9 +12,9 @@ import {
   stableId,
   wakeRequested,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, type Member, waitsForPerson } from "../fleet/fleet.ts";
-import { createScaleRecords } from "../fleet/records.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Fleet, type Member, waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { createScaleRecords } from "../../shared/records/scaling.ts";
 import { isInGroup, type Order, poolsOf, providerIdOf } from "./group.ts";
 
 /** Sends an event as an operator. */

@@ -11,16 +11,16 @@ import {
   sleepRequested,
   stableId,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../fleet/fleet.ts";
-import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "../fleet/records.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "../../shared/records/scaling.ts";
+import { createIdleJudge, sleepsLeft } from "../planner/down.ts";
+import { nextTimedMs } from "../planner/timed-wakes.ts";
+import { type Plan, planWakes } from "../planner/up.ts";
 import { createDemandKeeper } from "./demands.ts";
-import { createIdleJudge, sleepsLeft } from "./down.ts";
 import { createLearner } from "./learner.ts";
 import { createPodTeller } from "./pod-events.ts";
 import { findInCapacity } from "./problems.ts";
-import { nextTimedMs } from "./timed-wakes.ts";
-import { type Plan, planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 

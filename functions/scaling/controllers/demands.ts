@@ -1,10 +1,10 @@
 import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Ages, type AgeTimers, agesIn, type Clock, dayMs, forEachConcurrently, isSameJson } from "#events";
-import { type Fleet, isAwake, podsToPlace, waitsForPerson } from "../fleet/fleet.ts";
-import { airingCause, type Demand, minimumCause, type ScaleRecords } from "../fleet/records.ts";
-import { afterPeriod } from "./timed-wakes.ts";
-import { createJudge, type Judge, withTried } from "./tried.ts";
-import { airingAt, type Plan } from "./up.ts";
+import { type Fleet, isAwake, podsToPlace, waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { airingCause, type Demand, minimumCause, type ScaleRecords } from "../../shared/records/scaling.ts";
+import { afterPeriod } from "../planner/timed-wakes.ts";
+import { createJudge, type Judge, withTried } from "../planner/tried.ts";
+import { airingAt, type Plan } from "../planner/up.ts";
 
 /** A cause must last this long before it wakes a machine. Meanwhile the other pods of a workload arrive, and are planned together. */
 const settleMs = 2000;

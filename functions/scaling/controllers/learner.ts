@@ -1,9 +1,9 @@
 import type { Template } from "#adapters/scheduling/port.ts";
 import { type Clock, createAges, dayMs, forEachConcurrently } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, isSwitchedOn, type Member } from "../fleet/fleet.ts";
-import { type Learned, type ScaleRecords, steadyMs, withTemplate } from "../fleet/records.ts";
-import type { IdleVerdict } from "./down.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Fleet, isSwitchedOn, type Member } from "../../shared/fleet/fleet.ts";
+import { type Learned, type ScaleRecords, steadyMs, withTemplate } from "../../shared/records/scaling.ts";
+import type { IdleVerdict } from "../planner/down.ts";
 
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */
 const toleranceMs = 10_000;

@@ -10,9 +10,9 @@ import {
   sleepRequested,
   wakeRequested,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type Backoff, createScaleRecords, isRecent } from "../fleet/records.ts";
-import { isPlanned } from "../rules/acts.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Backoff, createScaleRecords, isRecent } from "../../shared/records/scaling.ts";
+import { isPlanned } from "../../shared/rules/acts.ts";
 
 /** After this many failed wakes in a row, the machines are unlikely to be at fault. */
 const maxFailures = 2;

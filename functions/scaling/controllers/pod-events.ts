@@ -1,8 +1,8 @@
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import { explain, forEachConcurrently, type RuntimeContext } from "#events";
-import type { Fleet } from "../fleet/fleet.ts";
-import { arrivalText, readyAt, startOf } from "./arrival.ts";
-import type { Plan } from "./up.ts";
+import type { Fleet } from "../../shared/fleet/fleet.ts";
+import { arrivalText, readyAt, startOf } from "../planner/arrival.ts";
+import type { Plan } from "../planner/up.ts";
 
 /** Limits the pods that get an Event, for one wake and in one round, so that a large job does not flood the API server. */
 const maxPerWake = 20;

@@ -1,10 +1,10 @@
 import { byHand, groupByPlace, lightsout, type Problem, patienceMs } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
-import { isRecent, wornBy } from "../fleet/records.ts";
-import { whyNot } from "./rules/fit.ts";
-import { findMissedWakes, findSleptThrough } from "./timed-wakes.ts";
-import { heldCauses, wattsBudgetOf } from "./up.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { type Fleet, isAwake, whyNotWoken } from "../../shared/fleet/fleet.ts";
+import { isRecent, wornBy } from "../../shared/records/scaling.ts";
+import { whyNot } from "../../shared/rules/scheduling/fit.ts";
+import { findMissedWakes, findSleptThrough } from "../planner/timed-wakes.ts";
+import { heldCauses, wattsBudgetOf } from "../planner/up.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;
 

@@ -1,7 +1,7 @@
 import { humanDuration } from "#events";
-import { type Member, waitsForPerson } from "../fleet/fleet.ts";
-import { turnStep } from "../rules/journals.ts";
-import { wakesOnly } from "../rules/ways.ts";
+import { type Member, waitsForPerson } from "../../shared/fleet/fleet.ts";
+import { turnStep } from "../../shared/rules/journals.ts";
+import { wakesOnly } from "../../shared/rules/ways.ts";
 
 /** Whether a wake or a drill has measured the machine's boot. */
 export const isBootMeasured = ({ drill, learned }: Member): boolean => (learned.bootMs ?? drill?.bootMs) !== undefined;

@@ -13,8 +13,9 @@ import {
   type Watts,
   wattsKey,
 } from "#events";
-import { drillLapsed } from "../fleet/drills.ts";
-import { readFleet } from "../fleet/read-fleet.ts";
+import { drillLapsed } from "../../shared/fleet/drills.ts";
+import { readFleet } from "../../shared/fleet/read-fleet.ts";
+import type { Capacity } from "../../shared/ports/capacity.ts";
 import {
   createScaleRecords,
   isSeenEarly,
@@ -24,9 +25,8 @@ import {
   savingOf,
   withKeptAwake,
   withTemplate,
-} from "../fleet/records.ts";
+} from "../../shared/records/scaling.ts";
 import { createPlanner, type PlannerSources } from "./planner.ts";
-import type { Capacity } from "./port.ts";
 
 type Stored = Pick<BaseContext, "clock" | "store">;
 

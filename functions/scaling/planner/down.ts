@@ -1,9 +1,18 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
 import { type AgeTimers, agesIn, bmcFailureText, type Clock, cached, explain, humanDuration, milliseconds, minuteMs } from "#events";
-import type { Ports } from "../define.ts";
-import { type Fleet, isInService, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
-import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
-import { whyLapsed } from "../rules/drill.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import {
+  type Fleet,
+  isInService,
+  isSleep,
+  type Member,
+  neverSleeps,
+  otherScaler,
+  type Pool,
+  waitsForPerson,
+} from "../../shared/fleet/fleet.ts";
+import { backoffOf, openRequests, wornBy } from "../../shared/records/scaling.ts";
+import { whyLapsed } from "../../shared/rules/drill.ts";
 import { cheapestFirst, type Plan, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */

@@ -9,12 +9,12 @@ import {
   type RuntimeContext,
   wakeRequested,
 } from "#events";
-import type { ChildRuns } from "../fleet/child-runs.ts";
-import { type Fleet, isAwake, isInService, type Member, whyNotWoken } from "../fleet/fleet.ts";
-import { readFleet, type ScalingSources } from "../fleet/read-fleet.ts";
-import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "../fleet/records.ts";
-import { turnStep } from "../rules/journals.ts";
-import type { Outcome, Planner, Request, Wake } from "./port.ts";
+import type { ChildRuns } from "../../shared/fleet/child-runs.ts";
+import { type Fleet, isAwake, isInService, type Member, whyNotWoken } from "../../shared/fleet/fleet.ts";
+import { readFleet, type ScalingSources } from "../../shared/fleet/read-fleet.ts";
+import type { Outcome, Planner, Request, Wake } from "../../shared/ports/capacity.ts";
+import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "../../shared/records/scaling.ts";
+import { turnStep } from "../../shared/rules/journals.ts";
 import { heldCauses, planWakes } from "./up.ts";
 
 export interface PlannerSources extends ScalingSources {

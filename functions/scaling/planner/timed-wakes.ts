@@ -1,6 +1,6 @@
 import { dayMs, groupByPlace, humanDuration, lightsout, type Problem, patienceMs } from "#events";
-import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
-import { type Demand, openRequests, type Times } from "../fleet/records.ts";
+import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../../shared/fleet/fleet.ts";
+import { type Demand, openRequests, type Times } from "../../shared/records/scaling.ts";
 import { isBootMeasured } from "./arrival.ts";
 
 // A timed wake is a request for one machine that begins later. Until then it is only a record, so it claims no machine and needs no running

@@ -11,12 +11,12 @@ import {
   takesPods,
   waitsForPerson,
   whyNotWoken,
-} from "../fleet/fleet.ts";
-import type { ScalingSources } from "../fleet/read-fleet.ts";
-import { airingCause, isAlike, minimumCause, openRequests } from "../fleet/records.ts";
-import { createWattsBudget, peakWatts } from "../rules/watts.ts";
-import type { Wake } from "./port.ts";
-import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "./rules/placement.ts";
+} from "../../shared/fleet/fleet.ts";
+import type { ScalingSources } from "../../shared/fleet/read-fleet.ts";
+import type { Wake } from "../../shared/ports/capacity.ts";
+import { airingCause, isAlike, minimumCause, openRequests } from "../../shared/records/scaling.ts";
+import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../../shared/rules/scheduling/placement.ts";
+import { createWattsBudget, peakWatts } from "../../shared/rules/watts.ts";
 import { keepingOff, withoutTried } from "./tried.ts";
 
 /** Which machines to wake now, and how that was decided. */

@@ -1,11 +1,11 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { humanDuration, listed, type RunSummary, shellWord } from "#events";
-import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
+import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, waitsForPerson, whyNotWoken } from "../../shared/fleet/fleet.ts";
+import { whyNot } from "../../shared/rules/scheduling/fit.ts";
+import { whyNotBeside } from "../../shared/rules/scheduling/neighbours.ts";
+import { type Reason, whyNotOthers } from "../../shared/rules/scheduling/placement.ts";
 import { arrivalText, readyAt } from "./arrival.ts";
-import { whyNot } from "./rules/fit.ts";
-import { whyNotBeside } from "./rules/neighbours.ts";
-import { type Reason, whyNotOthers } from "./rules/placement.ts";
 import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 

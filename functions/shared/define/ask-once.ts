@@ -1,6 +1,6 @@
 import type { Talos, TalosPresence } from "#adapters/os/port.ts";
 import { DeviceError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "./define.ts";
 
 // Each call to a machine that is off takes seconds to fail, and a plan must answer within one request. So a plan remembers such failures.
 

@@ -1,8 +1,8 @@
 import type { ActVerb, CloudEvent, FunctionSpec, FunctionStep, IfInterrupted, Json, Step } from "#events";
+import { defaultBudget } from "../rules/budget.ts";
+import { type ActingTraits, defaultTraits, type FunctionWithTraits, type NonActingTraits, type RunbookId } from "../rules/traits.ts";
+import { askingOnce } from "./ask-once.ts";
 import { type defineFunction, type FunctionOptions, type Ports, portNames, specOf, type UnfinishedRunbook } from "./define.ts";
-import { askingOnce } from "./probes/ask-once.ts";
-import { defaultBudget } from "./rules/budget.ts";
-import { type ActingTraits, defaultTraits, type FunctionWithTraits, type NonActingTraits, type RunbookId } from "./rules/traits.ts";
 
 /** A runbook does not compile without its safety traits. */
 type ActsAndTraits =

@@ -9,7 +9,7 @@ import {
   type PowerSeen,
   powerRecord,
 } from "#events";
-import type { BootHardware } from "../recovery/rules/patience.ts";
+import type { BootHardware } from "../rules/recovery/patience.ts";
 
 /** One start of a machine's operating system. */
 export interface Boot {

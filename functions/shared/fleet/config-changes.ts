@@ -1,5 +1,5 @@
 import { createBus, createRuns, driftCheckRequested, type EventStore, hasActed, readJournal } from "#events";
-import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+import type { ConfigChange } from "../rules/diagnosis/facts.ts";
 
 /** The Talos watcher also detects the changes that runs make. A detection within this time after a run's change is the same change. */
 const detectionMs = 15 * 60_000;

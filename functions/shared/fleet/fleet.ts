@@ -12,8 +12,8 @@ import {
   type Watts,
   wakeRequested,
 } from "#events";
+import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "../records/scaling.ts";
 import type { Scale } from "../rules/policy.ts";
-import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
 
 /**
  * `returning`: a run other than a wake is bringing the machine back. `leaving`: a sleep has begun and can still be cancelled. `away`: the

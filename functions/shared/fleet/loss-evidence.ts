@@ -1,7 +1,7 @@
 import { type EventStore, machineRecord, noteDisproved, powerRecord } from "#events";
-import { readBoots, readFirmware } from "../fleet/boots.ts";
-import { fenceRecord } from "../fleet/fences.ts";
-import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
+import type { Calibration, SignalRecord, Verdict } from "../rules/recovery/evidence.ts";
+import { readBoots, readFirmware } from "./boots.ts";
+import { fenceRecord } from "./fences.ts";
 
 /** What this instance has seen of a machine since its lease became late. */
 export interface Suspect {

@@ -19,9 +19,9 @@ import {
   type RuntimeContext,
   settingsOf,
 } from "#events";
-import { baselineRecord } from "../baseline/records.ts";
-import { healthRecord } from "../diagnosis/records.ts";
-import { repairRecord } from "../repair/records.ts";
+import { baselineRecord } from "../records/baseline.ts";
+import { healthRecord } from "../records/diagnosis.ts";
+import { repairRecord } from "../records/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases, type ScalingSources } from "./read-fleet.ts";

@@ -26,15 +26,15 @@ import {
   type Watts,
   wattsKey,
 } from "#events";
-import { setAside } from "../gpus/rules/gpu-repair.ts";
-import { readPatterns } from "../outages/records.ts";
+import { readPatterns } from "../records/outages.ts";
+import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "../records/scaling.ts";
+import { setAside } from "../rules/gpus/gpu-repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { type Fleet, isSleep, isWake, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
 import { lastRenewal } from "./leases.ts";
 import { displacedFrom, findLost, type Losses } from "./losses.ts";
-import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
 import { onBattery, type Supply } from "./supplies.ts";
 

@@ -22,9 +22,9 @@ import {
   type Settings,
   switchedOffBy,
 } from "#events";
-import { storeResult, verdictOf } from "../checks/records.ts";
-import { createFlashes, type Flashes } from "../firmware/records.ts";
-import { createRemovals, type Removals } from "../removal/records.ts";
+import { storeResult, verdictOf } from "../records/checks.ts";
+import { createFlashes, type Flashes } from "../records/firmware.ts";
+import { createRemovals, type Removals } from "../records/removal.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";

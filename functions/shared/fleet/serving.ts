@@ -1,6 +1,6 @@
 import { bucketCopy, freshLeaseMs, type Incident, type LedgerEntry, machineToken, type RuntimeContext, standingCut } from "#events";
-import { flashRecord } from "../firmware/records.ts";
-import { flashOf } from "../firmware/rules/flash.ts";
+import { flashRecord } from "../records/firmware.ts";
+import { flashOf } from "../rules/firmware/flash.ts";
 import { leaseTimers } from "./leases.ts";
 
 /**

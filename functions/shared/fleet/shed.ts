@@ -1,5 +1,5 @@
 import { createLedger, type EventStore, endShed, offSince, setShed, switchedOffBy } from "#events";
-import { coldStartObstacle } from "../ups/rules/battery.ts";
+import { coldStartObstacle } from "../rules/ups/battery.ts";
 import { type Supply, upsSeen } from "./supplies.ts";
 
 /** Tracks the machines that are shed: shut down to save battery, and to be powered on when utility power is back. */

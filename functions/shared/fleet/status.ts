@@ -16,9 +16,9 @@ import {
   type PowerSeen,
   type RunSummary,
 } from "#events";
-import { diagnose } from "../diagnosis/rules/diagnosis.ts";
-import type { HealthRecord, Symptoms } from "../diagnosis/rules/diagnosis-facts.ts";
-import { judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
+import { diagnose } from "../rules/diagnosis/diagnosis.ts";
+import type { HealthRecord, Symptoms } from "../rules/diagnosis/facts.ts";
+import { judgeFault, needsRepair } from "../rules/gpus/gpu-verdict.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */

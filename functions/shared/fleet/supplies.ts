@@ -1,6 +1,6 @@
 import type { Ups } from "#adapters/ups/port.ts";
 import { createRecords, type EventStore, encodeToken } from "#events";
-import { batteryReason, type UpsPolicy, type UpsSeen } from "../ups/rules/battery.ts";
+import { batteryReason, type UpsPolicy, type UpsSeen } from "../rules/ups/battery.ts";
 
 /** A UPS of the configuration. */
 export interface Supply extends UpsPolicy {

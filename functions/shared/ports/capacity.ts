@@ -1,6 +1,6 @@
 import type { LedgerEntry } from "#events";
 import type { Fleet } from "../fleet/fleet.ts";
-import type { Learned, PlannedWake, Sleep, SystemOn, Times } from "../fleet/records.ts";
+import type { Learned, PlannedWake, Sleep, SystemOn, Times } from "../records/scaling.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
 

@@ -1,6 +1,6 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { type EventStore, type GpuRepair, isGpuRepair, machineRecord } from "#events";
-import { startsSince } from "../repair/repairs.ts";
+import { startsSince } from "./repairs.ts";
 
 /** A reboot request from NVSentinel's label, with the boot in which Lightsout first saw the label. Any later boot fulfils the request. */
 export interface RebootRequest {

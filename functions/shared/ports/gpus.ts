@@ -1,5 +1,5 @@
 import type { Gpu, GpuFault, GpuRepair, MachineGpus } from "#events";
-import type { GpuVerdict } from "./rules/gpu-verdict.ts";
+import type { GpuVerdict } from "../rules/gpus/gpu-verdict.ts";
 
 /** What another program says about a machine's GPUs: the data of a `gpu-fault` event. */
 export interface GpuHint {

@@ -10,8 +10,8 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import { repairRecord } from "./records.ts";
-import { type Attempt, attemptsFor, type RepairRecord } from "./rules/repair.ts";
+import { repairRecord } from "../records/repair.ts";
+import { type Attempt, attemptsFor, type RepairRecord } from "../rules/repair.ts";
 
 /** What the store keeps for the repairs of unhealthy machines. Each change may be repeated. */
 export interface Repairs {

@@ -1,9 +1,9 @@
 // The previews of the runbooks that change the system, the configuration or the firmware of one machine.
 import { hasActed } from "#events";
-import { allowsRepair } from "../repair/rules/repair.ts";
 import { hasDone, hungPrefix, snapshotStep, storeStep } from "../rules/journals.ts";
 import { hasBmcThatCuts } from "../rules/ladder.ts";
 import type { Preview, PreviewRun, PreviewStep } from "../rules/preview.ts";
+import { allowsRepair } from "../rules/repair.ts";
 import { titleOf } from "../titles/mod.ts";
 import { remainingActs } from "./acts.ts";
 import { checksDue, checksToCome } from "./checks.ts";

@@ -1,7 +1,7 @@
 // The preview of a runbook without a `preview` trait, and its phases, from which the other previews are built.
 import { hasActed, isAsleep, lastDisruption } from "#events";
-import { listDisksStep } from "../install/rules/missing.ts";
 import { hasDone, sawReady } from "../rules/journals.ts";
+import { listDisksStep } from "../rules/missing-for-install.ts";
 import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
 import { titleOf } from "../titles/mod.ts";
 import { type ActOptions, remainingActs } from "./acts.ts";

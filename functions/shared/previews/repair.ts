@@ -1,6 +1,6 @@
 import { hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
-import { allowsRepair, decidedIn, meansOf } from "../repair/rules/repair.ts";
 import type { PreviewRun, PreviewStep } from "../rules/preview.ts";
+import { allowsRepair, decidedIn, meansOf } from "../rules/repair.ts";
 import { titleOf } from "../titles/mod.ts";
 import { checksDue, checksToCome } from "./checks.ts";
 import { act, look } from "./words.ts";

@@ -1,5 +1,5 @@
 import { DeviceError, LightsoutError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 
 /** Whether Talos has refused a call because of our certificate or its role. */
 export const isForbidden = (error: unknown): boolean => error instanceof DeviceError && error.code === "LO_TALOS_AUTH";

@@ -1,6 +1,6 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { explain, onDeviceFailure, RefusedError, withTimeout } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
 

@@ -1,7 +1,7 @@
 import type { Etcd } from "#adapters/etcd/port.ts";
 import type { EtcdStatus } from "#adapters/os/port.ts";
 import { LightsoutError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { EtcdPicture } from "../rules/etcd.ts";
 
 /** The control planes, in the order of the inventory. */

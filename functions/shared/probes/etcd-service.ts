@@ -1,4 +1,4 @@
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 
 /** Whether a control plane's own Talos says that its boot has not finished and its etcd is not healthy. Throws if Talos does not answer. */
 export async function hasEtcdFailedToStart(machine: string, { talos }: Pick<Ports, "talos">, signal: AbortSignal): Promise<boolean> {

@@ -1,5 +1,5 @@
 import type { PodView } from "#adapters/cluster/port.ts";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 
 /** Whether the out-of-service taint moves this pod to another Node. */
 export const isMovedByTaint = (pod: PodView): boolean => !pod.mirror && !pod.daemonSet && !pod.toleratesOutOfService;

@@ -1,8 +1,8 @@
 import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
 import { type MachineGpus, openFaults } from "#events";
-import type { PublicPorts } from "../define.ts";
-import { seriousFaults } from "./rules/gpu-storms.ts";
-import { hasFailedToStart } from "./rules/gpu-verdict.ts";
+import type { PublicPorts } from "../define/define.ts";
+import { seriousFaults } from "../rules/gpus/gpu-storms.ts";
+import { hasFailedToStart } from "../rules/gpus/gpu-verdict.ts";
 
 // How many GPUs a Node offers, and whether those are all.
 

@@ -1,5 +1,5 @@
 import { listed } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 
 /** The kernel parameters and modules that are configured and not in effect. */
 export async function readUnapplied(machine: string, { talos }: Ports, signal: AbortSignal): Promise<string[]> {

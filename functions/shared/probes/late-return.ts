@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { listed } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { judgeNode } from "../rules/identity.ts";
 import { notYetEvicted } from "./evicted.ts";
 

@@ -1,6 +1,6 @@
 // All code that may force off an unresponsive machine records its readings here, and checks here whether the machine may be booting.
 import { ifAnswered, type Life, type LifeMark, mayBeBooting, milliseconds, startTexts } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { LossEvidence } from "./lost.ts";
 
 export type LifePorts = Pick<Ports, "cluster" | "history" | "inventory" | "power">;

@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { answerOrReason, DeviceError, milliseconds } from "#events";
-import type { PublicPorts } from "../define.ts";
-import { isStale, type Verdict } from "../recovery/rules/evidence.ts";
-import { hindranceOfActivity, withoutAddress } from "../recovery/rules/preconditions.ts";
+import type { PublicPorts } from "../define/define.ts";
+import { isStale, type Verdict } from "../rules/recovery/evidence.ts";
+import { hindranceOfActivity, withoutAddress } from "../rules/recovery/preconditions.ts";
 
 /** The ports that are used to find out whether a machine is lost. */
 export type ProbePorts = Pick<PublicPorts, "inventory" | "power" | "cluster" | "os"> & Partial<Pick<PublicPorts, "history">>;

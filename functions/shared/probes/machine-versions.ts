@@ -1,9 +1,9 @@
 import type { MachineStatus, MachineVersions, RunningVersion } from "#adapters/operator/port.ts";
 import { talosRecord } from "#adapters/os/port.ts";
 import { bucketCopy, type RuntimeContext, talosVersionIn } from "#events";
-import type { Ports } from "../define.ts";
-import { type Learned, learnedKey } from "../fleet/records.ts";
+import type { Ports } from "../define/define.ts";
 import type { MachineFacts } from "../fleet/status.ts";
+import { type Learned, learnedKey } from "../records/scaling.ts";
 
 export type VersionsOf = (facts: Pick<MachineFacts, "machine" | "node">, status: Pick<MachineStatus, "node" | "states">) => MachineVersions;
 

@@ -1,7 +1,7 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { answerOrReason, ignoreDeviceFailure, RefusedError } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { type OutletIds, whyUnproven } from "../rules/mains.ts";
 
 /** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */

@@ -1,6 +1,6 @@
 import { type Clock, ifAnswered, raceAbort, withDeadline, withTimeout } from "#events";
-import type { MemberSeen, QuorumSeen } from "../control-plane/rules/quorum-loss.ts";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
+import type { MemberSeen, QuorumSeen } from "../rules/quorum-loss.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf } from "./etcd-picture.ts";
 
 export type QuorumPorts = Pick<Ports, "inventory" | "cluster" | "os" | "talos" | "etcd">;

@@ -1,5 +1,5 @@
 import { type Guard, ignoreDeviceFailure } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { askOs, askUptimeMs, type Witnesses } from "./start.ts";
 
 /** An event about a boot is accepted at about the time when that boot is recorded. */

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { explain } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 
 interface Known {
   readonly node: () => Promise<NodeView | undefined>;

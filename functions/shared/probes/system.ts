@@ -1,6 +1,6 @@
 import type { Declared, InstallFact, Target } from "#adapters/machineconfig/port.ts";
 import { readBuild, type Talos } from "#adapters/os/port.ts";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { isDisk } from "../rules/disks.ts";
 import { planSystem } from "../rules/system-target.ts";
 

@@ -1,8 +1,8 @@
 // Whether a restarted machine can run pods.
 import { type PodView, workloadOf } from "#adapters/cluster/port.ts";
 import { listed } from "#events";
-import type { Ports } from "../define.ts";
-import { startupTaint } from "../diagnosis/rules/diagnosis-facts.ts";
+import type { Ports } from "../define/define.ts";
+import { startupTaint } from "../rules/diagnosis/facts.ts";
 import type { Agents } from "../rules/journals.ts";
 
 const isReadyAgent = ({ daemonSet, deleting, ready }: PodView): boolean => daemonSet && ready === true && !deleting;

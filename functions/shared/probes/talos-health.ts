@@ -2,8 +2,8 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
 import { compareIdentity, DeviceError, messageOf, onDeviceFailure, withTimeout } from "#events";
-import type { PublicTalos } from "../compat/public-ports.ts";
-import type { PublicPorts } from "../define.ts";
+import type { PublicTalos } from "../define/compat/public-ports.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth, talosFault } from "../rules/talos-health.ts";
 

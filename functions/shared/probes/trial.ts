@@ -1,4 +1,4 @@
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { Trial } from "../fleet/trials.ts";
 
 /**

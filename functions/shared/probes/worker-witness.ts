@@ -1,5 +1,5 @@
 import { ifAnswered } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { controlPlanesOf } from "./etcd-picture.ts";
 import { askWorkers } from "./quorum.ts";
 

@@ -1,7 +1,7 @@
 import { type EventStore, isSameJson, machineRecord } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
-import type { Baseline } from "./rules/baseline.ts";
-import { firstBaseline } from "./rules/gpus.ts";
+import type { Baseline } from "../rules/baseline/baseline.ts";
+import { firstBaseline } from "../rules/baseline/gpus.ts";
+import { healthRecord } from "./diagnosis.ts";
 
 export const baselineRecord = machineRecord<Baseline>("seen", "baseline.");
 

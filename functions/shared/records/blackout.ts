@@ -1,5 +1,5 @@
 import { type EventStore, powerRecord, singleRecord } from "#events";
-import { type Blackout, isInBlackout } from "./rules/blackout.ts";
+import { type Blackout, isInBlackout } from "../rules/blackout.ts";
 
 /** The site's current power failure. The record is deleted when its machines are back. */
 export const blackoutRecord = singleRecord<Blackout>("seen", "blackout.now");

@@ -1,8 +1,8 @@
 import type { EtcdAlarm } from "#adapters/os/port.ts";
 import { isSameJson, machineRecord, type RuntimeContext, singleRecord } from "#events";
-import type { MaintenanceMark } from "../cordons/rules/maintenance.ts";
 import type { EtcdState, MemberStatus } from "../rules/etcd.ts";
-import type { MemberSeen } from "./rules/quorum-loss.ts";
+import type { MaintenanceMark } from "../rules/maintenance.ts";
+import type { MemberSeen } from "../rules/quorum-loss.ts";
 
 /** What the control planes last reported about etcd. */
 export interface EtcdReading extends EtcdState {

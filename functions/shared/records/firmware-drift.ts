@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type EventStore, machineRecord, present } from "#events";
-import { tokenOf } from "../drift/tokens.ts";
-import type { FirmwareDifference } from "./rules/declared.ts";
+import { tokenOf } from "../rules/digest-tokens.ts";
+import type { FirmwareDifference } from "../rules/firmware/declared.ts";
 
 /** The last comparison of a machine's firmware with its declaration. Kept in the bucket `seen`. */
 export interface FirmwareDrift {

@@ -1,6 +1,6 @@
 import type { Powers } from "#adapters/power/port.ts";
 import { type EventStore, isSameJson, machineRecord, present } from "#events";
-import { afterReading, type FlashRecord } from "./rules/flash.ts";
+import { afterReading, type FlashRecord } from "../rules/firmware/flash.ts";
 
 export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
 

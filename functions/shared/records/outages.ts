@@ -1,6 +1,6 @@
 import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext, singleRecord } from "#events";
-import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
+import type { Coverage, MachineLog, OutageRecord } from "../rules/outage.ts";
 
 // The outage log has its own bucket, because controllers scan the whole bucket `seen`.
 

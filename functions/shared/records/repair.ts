@@ -1,4 +1,4 @@
 import { machineRecord } from "#events";
-import type { RepairRecord } from "./rules/repair.ts";
+import type { RepairRecord } from "../rules/repair.ts";
 
 export const repairRecord = machineRecord<RepairRecord>("seen", "repair.");

@@ -16,10 +16,10 @@ import {
   type Precedence,
   waitsFor,
 } from "#events";
-import { isApplyingFirmware } from "../firmware/rules/journal.ts";
-import { decidedIn } from "../repair/rules/repair.ts";
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
+import { isApplyingFirmware } from "./firmware/journal.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
+import { decidedIn } from "./repair.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
 /** A run with the traits of its function. `function` is `other` unless the function is a built-in runbook or replaces one. */

@@ -1,7 +1,7 @@
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Diagnosis } from "#adapters/operator/port.ts";
 import { type Entry, isObject, type RepairLevel, repairLevels } from "#events";
-import { allowedLevels, nextLevel, type RestartLevel } from "../../rules/ladder.ts";
+import { allowedLevels, nextLevel, type RestartLevel } from "./ladder.ts";
 
 /** One repair level that was tried. It is recorded before its request is sent. */
 export type Attempt = {

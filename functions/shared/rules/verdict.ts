@@ -1,5 +1,5 @@
 import type { ActIntent, Guard, Verdict } from "#events";
-import type { GuardName, ReasonKey } from "../readiness/rules/reasons.ts";
+import type { GuardName, ReasonKey } from "./readiness-reasons.ts";
 
 /** A guard's verdict, which may be an approval request. */
 export type AnswerOrQuestion = Omit<Verdict, "guard">;

@@ -1,5 +1,5 @@
 import { explain, RefusedError, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 
 // Without a cluster, no Node shows that a machine has gone down or returned. Its liveness check (`alive`, here `sign`) is probed instead.

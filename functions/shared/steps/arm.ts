@@ -1,6 +1,6 @@
 import { type Arm, type BootProfile, isArmOf } from "#adapters/netboot/port.ts";
 import { type Duration, explain, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { outageAttempts } from "./steps.ts";
 
 /** How long a network boot permission (an arm) is valid: longer than a machine may take to download all its boot files. */

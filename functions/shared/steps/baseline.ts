@@ -1,5 +1,5 @@
 import { listed, milliseconds, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { outageAttempts, untilNoObstacle } from "./steps.ts";
 

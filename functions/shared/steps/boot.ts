@@ -1,6 +1,6 @@
 import type { BootTarget } from "#adapters/power/port.ts";
 import { type Act, DeviceError, present, RefusedError, type Step, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { disarmEarlier } from "./arm.ts";
 
 /** Where the machine boots from next time, once. */

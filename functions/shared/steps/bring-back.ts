@@ -1,5 +1,5 @@
 import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, type Sequel, switchesOff, switchesOn } from "#events";
-import type { UnfinishedRunbook } from "../define.ts";
+import type { UnfinishedRunbook } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, outletStates, whatAnswersOn } from "../probes/mains.ts";
 import { type Agents, agentsIn, bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";

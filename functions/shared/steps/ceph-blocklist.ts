@@ -1,5 +1,5 @@
 import type { Step } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { cephBlocklistMs } from "../fleet/fences.ts";
 import { cephBlocklistStep } from "../rules/journals.ts";
 

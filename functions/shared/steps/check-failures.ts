@@ -1,6 +1,6 @@
 import type { Check, CheckOccasion, CheckState } from "#adapters/checks/port.ts";
 import { RefusedError, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { dueAt } from "../rules/checks.ts";
 import { runCheck } from "./run-check.ts";
 import { outageAttempts } from "./steps.ts";

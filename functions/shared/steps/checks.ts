@@ -1,6 +1,6 @@
 import { type Check, type CheckOccasion, isJobCheck, type JobCheck, type JobOptions } from "#adapters/checks/port.ts";
 import { listed, RefusedError, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { UnverifiedChange } from "../fleet/unverified-changes.ts";
 import { dueAt, whyNotCreated } from "../rules/checks.ts";
 import { type Agents, quarantineStep } from "../rules/journals.ts";

@@ -1,5 +1,5 @@
 import { counted, DeviceError, explain, filterAsync, listed, plural, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { sleepNow } from "./sleeper.ts";
 

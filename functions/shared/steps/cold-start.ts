@@ -13,7 +13,7 @@ import {
   TerminalError,
   wakeRequested,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { canAskEtcd } from "../probes/etcd-picture.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import type { EtcdHealth } from "../rules/etcd.ts";

@@ -1,5 +1,5 @@
 import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { cordoning, uncordon } from "./service.ts";
 
 type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;

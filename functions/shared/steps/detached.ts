@@ -1,5 +1,5 @@
 import { explain, resolvedIf, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { orBackInService } from "./service.ts";
 

@@ -1,5 +1,5 @@
 import { type Duration, type EventDefinition, runCancelRequested, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { Ended, Queue } from "../fleet/child-runs.ts";
 
 /** A run that another run starts for one machine. */

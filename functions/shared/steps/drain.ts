@@ -13,7 +13,7 @@ import {
   type Step,
   TerminalError,
 } from "#events";
-import type { Ports, PublicPorts } from "../define.ts";
+import type { Ports, PublicPorts } from "../define/define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { cordon, orBackInService } from "./service.ts";
 import { prefixed } from "./steps.ts";

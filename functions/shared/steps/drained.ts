@@ -11,7 +11,7 @@ import {
   switchesOff,
   withTimeout,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { takesDown } from "../rules/acts.ts";
 import { needsDrain } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";

@@ -1,6 +1,6 @@
 import type { EtcdMember } from "#adapters/os/port.ts";
 import { type Act, DeviceError, explain, ignoreDeviceFailure, LightsoutError, type Observation, RefusedError, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
 import { type EtcdHealth, judgeEtcd, memberNameOf } from "../rules/etcd.ts";
 import { mustBeOff } from "./off.ts";

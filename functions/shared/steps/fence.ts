@@ -10,7 +10,7 @@ import {
   RefusedError,
   type Step,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { servingNodes } from "../probes/cut.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";

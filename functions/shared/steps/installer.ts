@@ -1,8 +1,8 @@
 import type { InstallerRun } from "#adapters/os/port.ts";
 import { type Act, DeviceError, explain, type Obligation, type Observation, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { controlPlanesOf, isIndispensable } from "../probes/etcd-picture.ts";
-import { restartsByItself } from "../upgrade/rules/upgrade-path.ts";
+import { restartsByItself } from "../rules/upgrade/upgrade-path.ts";
 import { asRefusal } from "./steps.ts";
 import { begun, isSilence, leftBoot, type Running, runningNow } from "./talos.ts";
 

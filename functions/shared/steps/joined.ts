@@ -1,5 +1,5 @@
 import { type Duration, type Json, onDeviceFailure, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { proveReturned } from "./service.ts";

@@ -1,6 +1,6 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import { type Act, compareIdentity, DeviceError, RefusedError, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { judgeServing, type ServingAnswer } from "../rules/kubelet-certificates.ts";
 import { asRefusal } from "./steps.ts";
 

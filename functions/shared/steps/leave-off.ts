@@ -1,5 +1,5 @@
 import { ignoreDeviceFailure, listed, type Step, TerminalError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { notYetEvicted } from "../probes/evicted.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { fence } from "./fence.ts";

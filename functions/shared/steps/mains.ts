@@ -11,7 +11,7 @@ import {
   TerminalError,
   withTimeout,
 } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
 import { askBmc, outletIds, outletStates, requireOutlets, unprovenNow } from "../probes/mains.ts";
 import { cutQuestion } from "../rules/journals.ts";

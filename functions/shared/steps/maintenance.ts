@@ -1,5 +1,5 @@
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
+import { maintenanceMarks } from "../rules/maintenance.ts";
 import { nodeIfReachable } from "./restarted.ts";
 
 /** Whether someone else has cordoned the machine's Node, or marked it for maintenance. Without the API, its last known state counts. */

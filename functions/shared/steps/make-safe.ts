@@ -15,7 +15,7 @@ import {
   waitsFor,
   whyNotReplayed,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { askBmc } from "../probes/mains.ts";
 import { isRunbook, traitsOf } from "../rules/traits.ts";
 import { clearNextStart } from "./boot.ts";

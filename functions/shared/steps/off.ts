@@ -1,6 +1,6 @@
 import { noMains } from "#adapters/power/port.ts";
 import { answerOrReason, RefusedError, type Step } from "#events";
-import type { Ports, PublicPorts } from "../define.ts";
+import type { Ports, PublicPorts } from "../define/define.ts";
 import { nobodyToAsk } from "../probes/lost.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { freezeRequested, onDeviceFailure, type Step, TerminalError } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 
 type Watching = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 type Renewals = Readonly<Record<string, string>>;

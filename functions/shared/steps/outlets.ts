@@ -1,6 +1,6 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
 import { type Adapt, onlyIf } from "./steps.ts";

@@ -1,6 +1,6 @@
 import type { ActVerb, Entry, Observation, PastAct } from "#events";
 import { openObligations } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { outletStates } from "../probes/mains.ts";
 import { bootIdIn } from "../rules/journals.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";

@@ -1,5 +1,5 @@
 import type { Act, Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { gracefulOff } from "./power.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
-import type { Ports, PublicPorts } from "../define.ts";
+import type { Ports, PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { wakesOnly } from "../rules/ways.ts";
 

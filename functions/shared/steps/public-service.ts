@@ -1,8 +1,8 @@
 // The public forms of the fragments that may uncordon. Built-in runbooks must pass `restrictions`, and so wait for Ceph's blocklist.
 // A site's function need not list that port, and then does not wait.
 import type { Step } from "#events";
-import { wantsOldResult } from "../compat/old-result.ts";
-import type { PublicPorts } from "../define.ts";
+import { wantsOldResult } from "../define/compat/old-result.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { takeOutOfService as drainMachine } from "./drain.ts";
 import { cordon as cordonNode, uncordon as uncordonNode } from "./service.ts";
 

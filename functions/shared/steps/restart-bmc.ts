@@ -10,7 +10,7 @@ import {
   UnsupportedError,
   withTimeout,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { askBmc, bmcAnswers } from "../probes/mains.ts";
 
 /** The state of a BMC just before its restart. */

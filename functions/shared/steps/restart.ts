@@ -1,5 +1,5 @@
 import { type Act, milliseconds, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";

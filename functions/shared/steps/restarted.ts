@@ -1,5 +1,5 @@
 import { DeviceError, restartedBy, restartedOtherwise } from "#events";
-import type { Ports, PublicPorts } from "../define.ts";
+import type { Ports, PublicPorts } from "../define/define.ts";
 import { askOs, askPower, askUptimeMs, type BootSeen, type ByPower } from "../probes/start.ts";
 import { givesSign } from "./alive.ts";
 

@@ -1,10 +1,10 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Diagnosis } from "#adapters/operator/port.ts";
 import { abridged, explain, forEachConcurrently, listed, plural, RefusedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../upgrade/rules/rollout-plan.ts";
-import { wavesOf } from "../upgrade/rules/waves.ts";
+import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/upgrade/rollout-plan.ts";
+import { wavesOf } from "../rules/upgrade/waves.ts";
 import { tryJobs } from "./checks.ts";
 
 /** The machines of a rollout: those that are named, those of a pool, or else all. */

@@ -1,6 +1,6 @@
 import { type Check, type CheckState, type ClusterChecks, isJobCheck, type JobCheck } from "#adapters/checks/port.ts";
 import { explain, type Step, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { whyNotCreated } from "../rules/checks.ts";
 
 type Read = (signal: AbortSignal) => Promise<CheckState>;

@@ -1,7 +1,7 @@
 import type { LogEntry } from "#adapters/power/port.ts";
 import { DeviceError, isAsleep, type Step, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
-import type { Sleep } from "../fleet/records.ts";
+import type { Ports } from "../define/define.ts";
+import type { Sleep } from "../records/scaling.ts";
 import type { Running } from "./talos.ts";
 
 /** Whether the machine's pool is autoscaled. Only then do functions run their steps for sleeping machines. */

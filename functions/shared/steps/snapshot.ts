@@ -1,5 +1,5 @@
 import { messageOf, type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { snapshotStep } from "../rules/journals.ts";
 

@@ -9,7 +9,7 @@ import {
   resolvedIf,
   type Step,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { hasNoMains, requireOutlets, whatAnswersOn } from "../probes/mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";

@@ -1,5 +1,5 @@
 import { type ActOutcome, answerOrReason, type Duration, ignoreDeviceFailure, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, requireOutlets, unprovenNow, whatAnswersOn } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";

@@ -1,10 +1,10 @@
 import { type Build, readBuild } from "#adapters/os/port.ts";
 import { listed, RefusedError, resolvedIf, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { beyond, changesOf, type SystemTarget } from "../rules/system-changes.ts";
 import { planSystem, type SystemPlan } from "../rules/system-target.ts";
-import { type RolloutPlan, subjects } from "../upgrade/rules/rollout-plan.ts";
-import { upgradeWarnings } from "../upgrade/rules/upgrade-path.ts";
+import { type RolloutPlan, subjects } from "../rules/upgrade/rollout-plan.ts";
+import { upgradeWarnings } from "../rules/upgrade/upgrade-path.ts";
 import { agreedTo } from "./agreed.ts";
 import type { Running } from "./talos.ts";
 

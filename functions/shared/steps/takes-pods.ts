@@ -1,6 +1,6 @@
 import { type NodeView, takesNewPods, workloadOf } from "#adapters/cluster/port.ts";
 import { type Duration, ignoreDeviceFailure, listed, minuteMs, type Step, TerminalError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { createPodsProbe, readyAgents, shortName } from "../probes/takes-pods.ts";
 import { type Agents, agentsStep, noPodsStep } from "../rules/journals.ts";

@@ -1,5 +1,5 @@
 import { explain, type Step, TerminalError, withTimeout } from "#events";
-import type { PublicPorts } from "../define.ts";
+import type { PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { judgeTalos, readAnywhere, type TalosVerdict } from "../probes/talos-health.ts";
 import { talosFaultSuffix } from "../rules/journals.ts";

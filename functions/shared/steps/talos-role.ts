@@ -1,5 +1,5 @@
 import { type Act, type Observation, RefusedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { isForbidden } from "../probes/boot-marker.ts";
 import { reboot } from "./talos.ts";
 

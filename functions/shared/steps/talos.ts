@@ -1,6 +1,6 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, ignoreDeviceFailure, type Observation, type Permit } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
 import { gracefulOff } from "./power.ts";
 

@@ -1,7 +1,7 @@
 // A change that is cancelled, superseded or timed out leaves its Node cordoned. The run that removes this cordon first runs the checks that
 // the change skipped.
 import { type Step, TerminalError } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import type { UnverifiedChange } from "../fleet/unverified-changes.ts";
 import { newlyUnapplied } from "../probes/kernel-settings.ts";
 import { outageAttempts, untilNoObstacle } from "./steps.ts";

@@ -1,5 +1,5 @@
 import { RefusedError, type Step } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../define/define.ts";
 import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
 import { checkRecovered } from "./checks.ts";
 import { cordonLost } from "./cordon-lost.ts";

@@ -13,22 +13,22 @@ import {
   type Step,
   TerminalError,
 } from "#events";
-import type { Ports } from "../../define.ts";
-import type { Sleep } from "../../fleet/records.ts";
-import { clearNextStart } from "../../fragments/boot.ts";
-import { approveServing } from "../../fragments/kubelet-certificates.ts";
-import { stayOffSince } from "../../fragments/power.ts";
-import { disturbancesOf, lineOf } from "../../fragments/sleeper.ts";
-import { type Condition, onlyIf } from "../../fragments/steps.ts";
-import { switchOn } from "../../fragments/switch-on.ts";
-import { runningNow } from "../../fragments/talos.ts";
-import { failIfMisconfigured, requireTalosRunning } from "../../fragments/talos-health.ts";
-import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
-import { bootTimeout } from "../../probes/lost.ts";
-import { hasNoMains } from "../../probes/mains.ts";
-import { devicesStep, readySteps, turnStep } from "../../rules/journals.ts";
-import { wakesOnly } from "../../rules/ways.ts";
-import { isTooOld } from "../../upgrade/rules/kubernetes-path.ts";
+import type { Ports } from "../define/define.ts";
+import { isServing, nodeWithGpus } from "../probes/gpus-offered.ts";
+import { bootTimeout } from "../probes/lost.ts";
+import { hasNoMains } from "../probes/mains.ts";
+import type { Sleep } from "../records/scaling.ts";
+import { devicesStep, readySteps, turnStep } from "../rules/journals.ts";
+import { isTooOld } from "../rules/upgrade/kubernetes-path.ts";
+import { wakesOnly } from "../rules/ways.ts";
+import { clearNextStart } from "./boot.ts";
+import { approveServing } from "./kubelet-certificates.ts";
+import { stayOffSince } from "./power.ts";
+import { disturbancesOf, lineOf } from "./sleeper.ts";
+import { type Condition, onlyIf } from "./steps.ts";
+import { switchOn } from "./switch-on.ts";
+import { runningNow } from "./talos.ts";
+import { failIfMisconfigured, requireTalosRunning } from "./talos-health.ts";
 
 /**
  * The state that was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is unavailable for another reason.

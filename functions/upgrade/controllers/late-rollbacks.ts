@@ -10,9 +10,9 @@ import {
   readJournal,
   upgradeRequested,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { readBootFailure } from "../probes/boot-failure.ts";
-import { bootIdIn, targetIn } from "../rules/journals.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { readBootFailure } from "../../shared/probes/boot-failure.ts";
+import { bootIdIn, targetIn } from "../../shared/rules/journals.ts";
 
 const lookBackMs = 7 * 86_400_000;
 /** Until Talos has written the start of this boot to its kernel log, the failed boot looks like the current one. */

@@ -13,13 +13,13 @@ import {
   type SiteController,
   type Worker,
 } from "#events";
-import { blackoutRecord } from "../blackout/records.ts";
-import type { Ports } from "../define.ts";
-import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
+import type { Ports } from "../../shared/define/define.ts";
+import { feedsOf, type Supply, upsKey } from "../../shared/fleet/supplies.ts";
+import { blackoutRecord } from "../../shared/records/blackout.ts";
+import { isPastRuntime, nextSeen, type UpsSeen } from "../../shared/rules/ups/battery.ts";
+import { nextUpsFaults } from "../../shared/rules/ups/ups-faults.ts";
+import { supplyOf } from "../../shared/rules/ups/ups-status.ts";
 import { problemsOfStuck, problemsOfUps } from "./problems.ts";
-import { isPastRuntime, nextSeen, type UpsSeen } from "./rules/battery.ts";
-import { nextUpsFaults } from "./rules/ups-faults.ts";
-import { supplyOf } from "./rules/ups-status.ts";
 import { createReturn, createShutdown, findStranded } from "./sequences.ts";
 
 /** After a longer pause between two readings, nobody knows what happened in between. */

@@ -1,6 +1,6 @@
 import { acceptableProblems, lightsout, type Problem, type RuntimeContext } from "#events";
-import { type Supply, upsKey } from "../fleet/supplies.ts";
-import type { UpsSeen } from "./rules/battery.ts";
+import { type Supply, upsKey } from "../../shared/fleet/supplies.ts";
+import type { UpsSeen } from "../../shared/rules/ups/battery.ts";
 
 /** The lasting faults that each UPS reports about itself. */
 export async function findUpsFaults(runtime: Pick<RuntimeContext, "picture" | "store">, supplies: readonly Supply[]): Promise<Problem[]> {

@@ -1,7 +1,7 @@
 import { lightsout, listed, type Problem } from "#events";
+import { outageText, readingText, type UpsSeen } from "../../shared/rules/ups/battery.ts";
+import { announcesShutdown, dischargeRemedy, doubtOf } from "../../shared/rules/ups/ups-status.ts";
 import type { Stuck } from "./orders.ts";
-import { outageText, readingText, type UpsSeen } from "./rules/battery.ts";
-import { announcesShutdown, dischargeRemedy, doubtOf } from "./rules/ups-status.ts";
 
 const unreadMs = 120_000;
 const flickerMs = 30_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startSite } from "#test/functions/readiness/site.ts";
+import { startSite } from "#test/functions/operator/readiness/site.ts";
 
 test("during an etcd alarm, only a request to power off is told about --hard", async () => {
   const { cli, pass, world } = await startSite();

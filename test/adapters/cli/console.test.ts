@@ -5,7 +5,7 @@ import type { Terminal } from "#adapters/cli/shell.ts";
 import type { Note } from "#adapters/operator/port.ts";
 import { basicPower } from "#adapters/power/unsupported.ts";
 import { createMemoryStore, createSettings, systemClock } from "#events";
-import { saveFindings } from "#functions/crashes/records.ts";
+import { saveFindings } from "#functions/monitoring/crashes/records.ts";
 import { createConsoles } from "#functions/operator/console.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";

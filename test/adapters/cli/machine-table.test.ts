@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import { drivers } from "#adapters/power/drivers.ts";
-import { waysOf } from "#functions/rules/ways.ts";
+import { waysOf } from "#functions/shared/rules/ways.ts";
 import { machineRow } from "../http/operator.ts";
 
 const drill = { at: "2026-01-31T10:00:00.000Z", run: "r", offMs: 21_000, bootMs: 127_000, gpus: 2 };

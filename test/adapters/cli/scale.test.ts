@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { CapacityRow } from "#adapters/operator/port.ts";
 import { wattsKey } from "#events";
-import { createScaleRecords } from "#functions/fleet/records.ts";
+import { createScaleRecords } from "#functions/shared/records/scaling.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { inNoTime, operatorOf } from "#test/functions/scaling/operator.ts";
 import { alike, minutes, mixed, startSite } from "#test/functions/scaling/site.ts";

@@ -5,7 +5,7 @@ import { powerController } from "#adapters/power/watcher.ts";
 import { openStore } from "#config/wire/stores.ts";
 import { createWorker, runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { storeController } from "#functions/host/store.ts";
+import { storeController } from "#functions/monitoring/host/store.ts";
 import { newPlace } from "./place.ts";
 
 /** An idle instance without machines, on a disk whose commits are counted and can fail. */

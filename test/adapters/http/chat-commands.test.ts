@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { builtinEvents } from "#events";
-import { defineCommand } from "#events/triggers.ts";
+import { defineCommand } from "#events/catalogue/triggers.ts";
 import { createFakeOperator } from "./operator.ts";
 import { bearer, createRig, tokens } from "./rig.ts";
 

@@ -9,7 +9,7 @@ import {
   LightsoutError,
   type RunSummary,
 } from "#events";
-import { availabilityOf } from "#functions/outages/rules/availability.ts";
+import { availabilityOf } from "#functions/monitoring/outages/rules/availability.ts";
 
 /** An operator in memory that remembers what it was told. Its runs are written by the test. */
 export interface FakeOperator extends OperatorApi {

@@ -14,7 +14,7 @@ import {
 } from "#adapters/machineconfig/mod.ts";
 import { releaseOf, tables } from "#adapters/machineconfig/release.ts";
 import { parseConfig } from "#config/load.ts";
-import { kubernetesOf } from "#functions/upgrade/rules/upgrade-path.ts";
+import { kubernetesOf } from "#functions/shared/rules/upgrade/upgrade-path.ts";
 import { generated } from "#test/lab/generated-config.ts";
 
 const facts = (version: string) => ({ hostname: "a", role: "worker", installer: { schematic: "a".repeat(64), version } }) as const;

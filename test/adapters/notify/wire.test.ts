@@ -7,7 +7,7 @@ import { Secret } from "#adapters/values.ts";
 import { parseConfig } from "#config/load.ts";
 import { openChats } from "#config/wire/people.ts";
 import { createMemoryStore } from "#events";
-import { createLocalProblems } from "#events/local-problems.ts";
+import { createLocalProblems } from "#events/problems/local-problems.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";

@@ -9,7 +9,7 @@ import {
   type RuntimeContext,
   runController,
 } from "#events";
-import { watcherOf } from "#events/leases.ts";
+import { watcherOf } from "#events/store/leases.ts";
 import { createFakeTime, createFakeWorld, type FakeClock } from "#functions/testing/mod.ts";
 import { installBeside } from "#functions/testing/system.ts";
 import { createRig, until } from "./talos/rig.ts";

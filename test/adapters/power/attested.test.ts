@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { attestedPowers } from "#adapters/power/attested.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type Attestation, createMemoryStore, DeviceError, UnsupportedError } from "#events";
-import { createSettings } from "#events/settings.ts";
+import { createSettings } from "#events/state/settings.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
 const word: Attestation = {

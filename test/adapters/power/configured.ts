@@ -4,7 +4,7 @@ import type { Os } from "#adapters/os/port.ts";
 import { parseConfig } from "#config/load.ts";
 import { createPowers } from "#config/wire/powers.ts";
 import type { ActVerb, Clock, Permit } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import type { Host } from "#test/lab/host.ts";
 
 /** Power control as `lightsout.yaml` gives it, closed when the test ends. `${env:PW}` is `password`. */

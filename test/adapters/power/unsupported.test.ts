@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { basicPower } from "#adapters/power/unsupported.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { confirmLost } from "#functions/probes/lost.ts";
+import { confirmLost } from "#functions/shared/probes/lost.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
 
 /** A machine that has hung for two minutes, behind a device that can only read and switch its power. */

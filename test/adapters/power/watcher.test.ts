@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince, runController } from "#events";
-import { watcherOf } from "#events/leases.ts";
+import { watcherOf } from "#events/store/leases.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
 async function watching(

@@ -6,8 +6,8 @@ import { createBridge } from "#config/isolation/bridge.ts";
 import { childSpecials } from "#config/isolation/child/specials.ts";
 import { builtinEventNamed, serverSpecials } from "#config/isolation/specials.ts";
 import { admit, DeviceError, GateClosedError, jsonText, nodeLost, RefusedError, RunLostError } from "#events";
-import { maxEventDepth } from "#events/event-limits.ts";
-import { isAdmitted, mintPermit } from "#events/runtime/permit.ts";
+import { maxEventDepth } from "#events/bus/event-limits.ts";
+import { isAdmitted, mintPermit } from "#events/runs/permit.ts";
 
 /** Both ends in one process. Returns the child's stand-in of what the server has, and the server's of `childHas`. */
 async function connect(serverHas, childHas = {}) {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Power } from "#adapters/power/port.ts";
 import { DeviceError, effectOf, LightsoutError, type Permit, systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { codeOf, type Differences, failure, type MakeRig, readingOf, reads, use } from "./rig.ts";
 
 /** Tests reading, switching and resetting a machine, and the effect that failures report. */

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import type { Power } from "#adapters/power/port.ts";
 import { effectOf } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { eventually } from "#test/eventually.ts";
 import type { Host } from "#test/lab/host.ts";
 import { codeOf, type Differences, failure, type SimulatedRig } from "./rig.ts";

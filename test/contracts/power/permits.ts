@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, effectOf, GateClosedError, type Permit } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { eventually } from "#test/eventually.ts";
 import { codeOf, type Differences, failure, type MakeRig, use } from "./rig.ts";
 

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { explain, jsonText, RefusedError } from "#events";
 import { defineEvent, z } from "#functions/mod.ts";
-import { own, ping, startWith } from "#test/functions/supervision/site.ts";
+import { own, ping, startWith } from "#test/functions/monitoring/supervision/site.ts";
 
 const eventWith = (type: string, payload) => defineEvent(type, { origin: "external", schema: z.object({ payload }), key: () => "bridge" });
 const bridged = eventWith("bridged", z.unknown());

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { allBuckets, allStreams, createSecrets, type EventStore, freezeRequested, planEvent } from "#events";
-import { createReplacer } from "#events/replacer.ts";
+import { createReplacer } from "#events/util/text/replacer.ts";
 import { defineEvent, defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 

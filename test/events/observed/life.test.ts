@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Life, type LifeMark, mayBeBooting, nextLife } from "#events/life.ts";
+import { type Life, type LifeMark, mayBeBooting, nextLife } from "#events/observed/start-signs.ts";
 
 const graceMs = 100_000;
 const at = (seconds: number, jumpSeconds = 0) => ({ at: (seconds + jumpSeconds) * 1000, uptime: { boot: "a", ms: seconds * 1000 } });

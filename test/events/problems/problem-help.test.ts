@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { longestText } from "#adapters/chat/port.ts";
 import { createCli, exitCodes } from "#adapters/cli/mod.ts";
 import { type ProblemKind, renderProblem } from "#events";
-import { helpLines, problemHelp } from "#events/attention/help/mod.ts";
+import { helpLines, problemHelp } from "#events/problems/help/mod.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { startPeople, textOf } from "#test/adapters/notify/site.ts";
 import { words } from "#test/docs/transcript.ts";

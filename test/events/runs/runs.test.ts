@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createMemoryStore, createRuns, createSlot, type RunSummary, systemClock } from "#events";
-import { createReservations } from "#events/reservations.ts";
+import { createReservations } from "#events/runs/reservations.ts";
 
 /** Runs of ten machines that finished one after the other, a minute apart, and what a reader of them reads. */
 async function history(count: number) {

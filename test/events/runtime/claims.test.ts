@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { createMemoryStore, defineEvent, type EventStore, journalSubject, type Precedence } from "#events";
-import { createClaims } from "#events/claims.ts";
+import { createClaims } from "#events/runs/claims.ts";
 import { createRig, type Rig, storeThrough } from "./rig.ts";
 import { nudged, pressed, toyFunction, turn } from "./toy.ts";
 

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { approvalDecided, systemClock } from "#events";
-import { uptimeOf } from "#events/uptime.ts";
+import { uptimeOf } from "#events/util/uptime.ts";
 import { createRig } from "./rig.ts";
 import { pressed, toyFunction } from "./toy.ts";
 
@@ -53,7 +53,7 @@ test("a question can still be approved after a jump and a reload", async () => {
 
 test.runIf(process.platform === "linux")("the processes of one host share their uptime", () => {
   const script =
-    'import { systemClock } from "./events/clock.ts"; import { uptimeOf } from "./events/uptime.ts"; console.log(JSON.stringify(uptimeOf(systemClock)))';
+    'import { systemClock } from "./events/util/clock.ts"; import { uptimeOf } from "./events/util/uptime.ts"; console.log(JSON.stringify(uptimeOf(systemClock)))';
   const before = uptimeOf(systemClock);
   const other = JSON.parse(execFileSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" }));
   expect(other.boot).toBe(before.boot);

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { defineEvent, type FunctionSpec, runCancelRequested, runResumeRequested, type Step } from "#events";
 import type { SiteRecords } from "#events/attention/site.ts";
 import { problemsOfWaits } from "#events/attention/waits.ts";
-import { crashedStep } from "#events/interruptions.ts";
-import { RunLostError } from "#events/journal.ts";
-import { createRuns } from "#events/runs.ts";
+import { crashedStep } from "#events/runs/interruptions.ts";
+import { RunLostError } from "#events/runs/journal.ts";
+import { createRuns } from "#events/runs/runs.ts";
 import { createRig, type Life, type Rig } from "./rig.ts";
 import { cycle, nudged, pressed, says, type ToyPorts, toyFunction, turn } from "./toy.ts";
 

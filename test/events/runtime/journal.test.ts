@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { createMemoryStore, type Entry, type EventStore, type Fact, type Json, RefusedError, type Step } from "#events";
-import { createJournal, journalFormat, RunLostError, readJournal } from "#events/journal.ts";
+import { createJournal, journalFormat, RunLostError, readJournal } from "#events/runs/journal.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig, storeThrough } from "./rig.ts";
 import { cycle, pressed, toyFunction, turn } from "./toy.ts";

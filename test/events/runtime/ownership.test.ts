@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createMemoryStore, type Entry, type EventStore, journalSubject, type Permit, runResumeRequested } from "#events";
-import { journalFormat } from "#events/journal.ts";
-import { createLeaseWatch, holdLease, leaseTimes } from "#events/leases.ts";
+import { journalFormat } from "#events/runs/journal.ts";
+import { createLeaseWatch, holdLease, leaseTimes } from "#events/store/leases.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig, storeThrough } from "./rig.ts";
 import { cycle, nudged, pressed, toyFunction, turn } from "./toy.ts";

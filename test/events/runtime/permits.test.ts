@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type ActVerb, admit, type Permit, type Step } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { createRig } from "./rig.ts";
 import { type Box, pressed, type ToyPorts, toyFunction, turn } from "./toy.ts";
 

@@ -17,7 +17,7 @@ import {
   TerminalError,
 } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { toyFunction } from "./runtime/toy.ts";
+import { toyFunction } from "./toy.ts";
 
 const recovery = (): FunctionSpec =>
   toyFunction(async ({ step }) => step.sleep("recover", "10m"), { id: "recover", on: nodeLost as never, acts: [] });

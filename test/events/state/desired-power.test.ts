@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { confirmDesired, isRevocable, revertDesired, setDesired } from "../../events/ledger.ts";
+import { confirmDesired, isRevocable, revertDesired, setDesired } from "../../../events/state/ledger.ts";
 
 const entry = { machine: "m1", turn: "r0" } as const;
 const off = { want: "off", by: "alice", event: "a" } as const;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Clock } from "#events";
-import { createMemoryStore } from "#events/memory-store.ts";
+import { createMemoryStore } from "#events/store/memory-store.ts";
 import { storeContract } from "#test/contracts/store.ts";
 
 storeContract("memory", async () => {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMemoryStore, type EventStore } from "#events";
-import { createMirror } from "#events/mirror.ts";
+import { createMirror } from "#events/store/mirror.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 async function mirrored() {

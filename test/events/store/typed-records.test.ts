@@ -2,12 +2,12 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { bucketCopy, encodeToken, machineRecord, machineToken, singleRecord } from "#events";
-import { createMemoryStore } from "#events/memory-store.ts";
-import { isHeartbeat } from "#events/typed-records.ts";
+import { createMemoryStore } from "#events/store/memory-store.ts";
+import { isHeartbeat } from "#events/store/typed-records.ts";
 
-const root = join(import.meta.dirname, "../..");
+const root = join(import.meta.dirname, "../../..");
 const sources = globSync("{adapters,config,events,functions}/**/*.ts", { cwd: root })
-  .filter((file) => file !== "events/typed-records.ts")
+  .filter((file) => file !== "events/store/typed-records.ts")
   .map((file) => ({ file, text: readFileSync(join(root, file), "utf8") }));
 const matches = (pattern: RegExp) => sources.flatMap(({ file, text }) => [...text.matchAll(pattern)].map((match) => ({ file, match })));
 
@@ -85,7 +85,7 @@ test("no definition claims a key of another", () => {
 
 test("only definitions read and write the bucket seen", () => {
   const untyped = /\b(records|createRecords|followBucket|get|list|put|delete)(<[^(]*>)?\(\s*([\w.]+,\s*)?"seen"/g;
-  expect(matches(untyped).map(({ file }) => file)).toEqual(["events/storms.ts"]);
+  expect(matches(untyped).map(({ file }) => file)).toEqual(["events/state/storms.ts"]);
   const byKey = /\.get\(\s*(\w+Record\.key|powerKey|gpusKey|alertsKey)\b|\bas (unknown as )?BucketCopy\b/g;
   expect(matches(byKey).map(({ file }) => file)).toEqual([]);
 });

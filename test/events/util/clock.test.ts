@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createSharedTimer } from "#events/clock.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
+import { createSharedTimer } from "#events/util/clock.ts";
 
 const rig = () => {
   const clock = createFakeTime().clock();

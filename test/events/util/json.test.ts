@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { canonical, isSameJson, type Json } from "#events";
-import { written } from "#events/memory-kv.ts";
+import { written } from "#events/store/memory-kv.ts";
 
 /** Few keys and values, so that two values are often the same or nearly so. */
 const small = fc.anything({

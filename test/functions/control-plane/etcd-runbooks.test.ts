@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { stableId } from "#events";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import etcdSnapshot from "#functions/etcd-snapshot.ts";
+import etcdSnapshot from "#functions/control-plane/etcd-snapshot.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { controlPlanes, endOf, story } from "./clusters.ts";
-import { type Rig, startRig } from "./rig.ts";
+import { controlPlanes, endOf, story } from "../clusters.ts";
+import { type Rig, startRig } from "../rig.ts";
 
 const functions = [etcdSnapshot, etcdRestore, etcdBootstrap];
 const site = (machines: readonly FakeMachineOptions[] = controlPlanes): Promise<Rig> => startRig({ machines, etcd: true, functions });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { etcdProblems } from "#functions/control-plane/etcd-problems.ts";
-import { lastEtcdReading } from "#functions/control-plane/records.ts";
+import { etcdProblems } from "#functions/control-plane/controllers/etcd-problems.ts";
+import { lastEtcdReading } from "#functions/shared/records/control-plane.ts";
 import { untouched } from "../rig.ts";
 import { startSite } from "./site.ts";
 

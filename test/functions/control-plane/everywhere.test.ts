@@ -1,4 +1,4 @@
-import controlPlaneLost from "#functions/control-plane-lost.ts";
+import controlPlaneLost from "#functions/control-plane/control-plane-lost.ts";
 import { agreeing, machine, type Story, tellEverywhere } from "../everywhere.ts";
 import { lostControlPlane, noteOutage } from "./outage.ts";
 

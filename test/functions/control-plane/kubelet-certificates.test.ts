@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import { DeviceError } from "#events";
-import csrApprover from "#functions/csr-approver.ts";
-import powerOff from "#functions/power-off.ts";
-import { judgeServing } from "#functions/rules/kubelet-certificates.ts";
-import { lastOf, type Rig, shows, startRig } from "./rig.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { judgeServing } from "#functions/shared/rules/kubelet-certificates.ts";
+import { lastOf, type Rig, shows, startRig } from "../rig.ts";
 
 const node = "gpu-02";
 const user = `system:node:${node}`;

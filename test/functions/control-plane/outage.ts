@@ -1,5 +1,5 @@
 import type { EventStore } from "#events";
-import { apiOutageRecord, lastNodeRecord } from "#functions/control-plane/records.ts";
+import { apiOutageRecord, lastNodeRecord } from "#functions/shared/records/control-plane.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 
 /** Stores what the controller would have stored once these control planes have been silent for their grace period. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { builtinFunctions } from "#config/wire/functions.ts";
 import { createFakeUps } from "#functions/testing/mod.ts";
-import { type Site, startSite } from "../readiness/site.ts";
+import { type Site, startSite } from "../operator/readiness/site.ts";
 import { startSite as startPlanes } from "./site.ts";
 
 const one = ["cp-1", "w-1", "w-2"];

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createFolderSnapshots } from "#adapters/snapshots/mod.ts";
 import { systemClock } from "#events";
 import { inChunks, snapshotBytes } from "#test/contracts/snapshots.ts";
-import { cluster, endOf } from "./clusters.ts";
+import { cluster, endOf } from "../clusters.ts";
 
 const keep = { last: 3, daily: 0, weekly: 0 };
 const open = (folder: string) => createFolderSnapshots({ folder, keep, clock: systemClock });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { DeviceError } from "#events";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import { lastError } from "#functions/control-plane/components.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
+import { lastError } from "#functions/control-plane/probes/components.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
 import { lastOf, untouched } from "../rig.ts";
 import { startSite } from "./site.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { question, reload } from "../reload.ts";
 import { type Rig, startRig } from "../rig.ts";

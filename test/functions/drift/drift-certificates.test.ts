@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { servingRequested } from "#events";
-import csrApprover from "#functions/csr-approver.ts";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
 import { startRig } from "../rig.ts";
 
 test.each([false, true])("a kubelet's certificate does not wait for a question about a taint (%s)", async (asks) => {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
 import { controlPlanes, endOf } from "../clusters.ts";
 import { questions } from "../reload.ts";
 import { type Rig, startRig } from "../rig.ts";

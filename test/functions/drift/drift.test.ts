@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { DeviceError, driftFound, driftGone, UnsupportedError } from "#events";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
 
 const names = ["gpu-01", "gpu-02", "gpu-03"];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createFlashes, withFlashRecords } from "#functions/firmware/records.ts";
-import { flashOf } from "#functions/firmware/rules/flash.ts";
-import firmwareUpdate from "#functions/firmware-update.ts";
+import firmwareUpdate from "#functions/firmware/firmware-update.ts";
+import { createFlashes, withFlashRecords } from "#functions/shared/records/firmware.ts";
+import { flashOf } from "#functions/shared/rules/firmware/flash.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf } from "../rig.ts";
 import { approvedChildRuns, bios, bmc, equip, machine, model, settings } from "./site.ts";

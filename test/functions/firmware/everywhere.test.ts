@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createFlashes, type Flashes, withFlashRecords } from "#functions/firmware/records.ts";
-import powerOn from "#functions/power-on.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { createFlashes, type Flashes, withFlashRecords } from "#functions/shared/records/firmware.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
 import { machine, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { ActIntent, ActVerb } from "#events";
-import { createFlashes } from "#functions/firmware/records.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import { startSite as startWithCli } from "../readiness/site.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
+import { startSite as startWithCli } from "../operator/readiness/site.ts";
 import { machine, minutes, startSite } from "../repair/site.ts";
 import { lastOf, lost, type Rig, shows, startRig } from "../rig.ts";
 

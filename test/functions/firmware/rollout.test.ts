@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { DeviceError } from "#events";
-import { readBoots } from "#functions/fleet/boots.ts";
-import { drillLapsed } from "#functions/fleet/drills.ts";
+import { readBoots } from "#functions/shared/fleet/boots.ts";
+import { drillLapsed } from "#functions/shared/fleet/drills.ts";
 import { shows } from "../rig.ts";
 import { bios, bmc, machine, minutes, settings, startFirmwareSite } from "./site.ts";
 

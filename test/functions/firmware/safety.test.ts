@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { firmwareUpdateRequested } from "#events";
-import { verifyStep } from "#functions/firmware/rules/journal.ts";
-import powerCycle from "#functions/power-cycle.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import { verifyStep } from "#functions/shared/rules/firmware/journal.ts";
 import { createFakeUps } from "#functions/testing/ups.ts";
 import { shows } from "../rig.ts";
 import { bios, bmc, machine, minutes, settings, startFirmwareSite } from "./site.ts";

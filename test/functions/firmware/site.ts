@@ -1,8 +1,8 @@
 import { loadFunctions } from "#config/wire/functions.ts";
-import { compareFirmware } from "#functions/firmware/read.ts";
-import { createFlashes } from "#functions/firmware/records.ts";
-import { digestOf } from "#functions/firmware/rules/change.ts";
+import { compareFirmware } from "#functions/firmware/probes/read.ts";
 import { validateChange } from "#functions/firmware/steps/change.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
+import { digestOf } from "#functions/shared/rules/firmware/change.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { startRig } from "../rig.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { addSign, withReports } from "#functions/gpus/faults.ts";
-import { seriousFaults } from "#functions/gpus/rules/gpu-storms.ts";
+import { addSign, withReports } from "#functions/gpus/controllers/faults.ts";
+import { seriousFaults } from "#functions/shared/rules/gpus/gpu-storms.ts";
 
 const minutes = 60_000;
 const gpu = "0000:10:00.0";

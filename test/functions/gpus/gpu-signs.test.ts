@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { GpuSign } from "#events";
-import { marksOf, readKernelLine, readKernelLog, signsAfter } from "#functions/gpus/kernel-log.ts";
-import { judgeFault } from "#functions/gpus/rules/gpu-verdict.ts";
+import { marksOf, readKernelLine, readKernelLog, signsAfter } from "#functions/gpus/controllers/kernel-log.ts";
+import { judgeFault } from "#functions/shared/rules/gpus/gpu-verdict.ts";
 
 const line = (message: string, time = "2026-04-22T21:25:20.505406921Z", head = "kern: warning") => `${head}: [${time}]: ${message}`;
 const signIn = (message: string) => {

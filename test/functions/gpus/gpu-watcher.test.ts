@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createApp } from "#adapters/http/mod.ts";
 import { alertsKey, commandText, createGpuRecords, openFaults, type RuntimeContext, runController } from "#events";
-import gpuDismiss from "#functions/gpu-dismiss.ts";
-import gpuFault from "#functions/gpu-fault.ts";
-import { gpusController } from "#functions/gpus/controller.ts";
-import { createGpus } from "#functions/gpus/gpus.ts";
-import { findInGpus } from "#functions/gpus/problems.ts";
-import { judgeFault } from "#functions/gpus/rules/gpu-verdict.ts";
+import { gpusController } from "#functions/gpus/controllers/controller.ts";
+import { createGpus } from "#functions/gpus/controllers/gpus.ts";
+import { findInGpus } from "#functions/gpus/controllers/problems.ts";
+import gpuDismiss from "#functions/gpus/gpu-dismiss.ts";
+import gpuFault from "#functions/gpus/gpu-fault.ts";
+import { judgeFault } from "#functions/shared/rules/gpus/gpu-verdict.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";

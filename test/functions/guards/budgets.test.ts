@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { type ActIntent, createMemoryStore, type Entry, systemClock } from "#events";
-import { createReservations } from "#events/reservations.ts";
+import { createReservations } from "#events/runs/reservations.ts";
 import { budgetGuard } from "#functions/guards/budget.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { lost, rack, shows, startRig, untouched } from "./rig.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { lost, rack, shows, startRig, untouched } from "../rig.ts";
 
 test("budgets: after two recoveries in six hours the third waits for a person or until the budget is free again", async () => {
   const rig = await startRig({ machines: rack });

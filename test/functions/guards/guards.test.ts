@@ -2,11 +2,11 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, parseRate, type Rate, type Storm, sameUuid, uuidByteOrders } from "#events";
-import nodeLost from "#functions/node-lost.ts";
-import { freeAgain } from "#functions/rules/budget.ts";
-import { judgeLedger } from "#functions/rules/holds.ts";
-import { judgeIdentity, twinsIn } from "#functions/rules/identity.ts";
-import { failureTime, nextStorms, stormsIn } from "#functions/rules/storms.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { freeAgain } from "#functions/shared/rules/budget.ts";
+import { judgeLedger } from "#functions/shared/rules/holds.ts";
+import { judgeIdentity, twinsIn } from "#functions/shared/rules/identity.ts";
+import { failureTime, nextStorms, stormsIn } from "#functions/shared/rules/storms.ts";
 
 const minute = 60_000;
 

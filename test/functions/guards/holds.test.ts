@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { freezeGuard } from "#functions/guards/holds.ts";
-import { lastOf, type Rig, rack, startRig, untouched } from "./rig.ts";
+import { lastOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 
 const cycle = (rig: Rig, machine = "gpu-02") => rig.say("power-cycle", { machine });
 const minutes = 60_000;

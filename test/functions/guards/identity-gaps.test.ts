@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import csrApprover from "#functions/csr-approver.ts";
-import powerOff from "#functions/power-off.ts";
-import rebuild from "#functions/rebuild.ts";
-import { memberNameOf } from "#functions/rules/etcd.ts";
-import { cluster, controlPlanes, endOf } from "./clusters.ts";
-import { type Rig, startRig } from "./rig.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { memberNameOf } from "#functions/shared/rules/etcd.ts";
+import { cluster, controlPlanes, endOf } from "../clusters.ts";
+import { type Rig, startRig } from "../rig.ts";
 
 const certified = async (rig: Rig, change: object = {}) => {
   const { csr, name, uid } = rig.world.askServing("gpu-02");

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import rebuild from "#functions/rebuild.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
-import { type Rig, startRig } from "./rig.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { type Rig, startRig } from "../rig.ts";
 
 const functions = [rebuild, upgrade, rollout, kubernetesUpgrade, componentUpgrade];
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import { createChildRuns } from "#functions/fleet/child-runs.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
-import { rack, shows, startRig, untouched } from "./rig.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { rack, shows, startRig, untouched } from "../rig.ts";
 
 const end = Date.parse("2026-01-01T03:00Z");
 const quietUntil = (now: number) => (now < end ? end : undefined);

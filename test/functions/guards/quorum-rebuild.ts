@@ -1,5 +1,5 @@
 import { type Act, type ActVerb, type Permit, rebuildRequested, TerminalError } from "#events";
-import { defineFunction } from "#functions/define.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
 
 type Probe = () => Promise<boolean>;
 

@@ -9,17 +9,17 @@ import {
   rebuildRequested,
   upgradeRequested,
 } from "#events";
-import type { Ports } from "#functions/define.ts";
-import { createHistory } from "#functions/fleet/history.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { createPrecedence } from "#functions/rules/precedence.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { createFakeTime, createFakeWorld, createIncarnation, type FakeWorld } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { guardsOf } from "../rig.ts";
 import { rebuild } from "./quorum-rebuild.ts";
-import { guardsOf } from "./rig.ts";
 
 /** What people ask for, by name. */
 const requests = {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
-import { type EtcdPicture, judgeQuorum } from "#functions/rules/etcd.ts";
+import { type EtcdPicture, judgeQuorum } from "#functions/shared/rules/etcd.ts";
 
 const member = (id: number, over: Partial<EtcdMember> = {}): EtcdMember => ({
   id: `000${id}`,

@@ -5,11 +5,11 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn, runController } from "#events";
 import { followLosses } from "#functions/guards/suspect-workload.ts";
 import { readLosses } from "#functions/operator/losses.ts";
-import { readCutOff, readStorms } from "#functions/recovery/outage.ts";
-import { stormsController } from "#functions/recovery/storms.ts";
-import { fleet, stormsIn } from "#functions/rules/storms.ts";
+import { readCutOff, readStorms } from "#functions/recovery/controllers/outage.ts";
+import { stormsController } from "#functions/recovery/controllers/storms.ts";
+import { fleet, stormsIn } from "#functions/shared/rules/storms.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
-import { rack, startRig } from "./rig.ts";
+import { rack, startRig } from "../rig.ts";
 
 const limits = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
 const hold = { reason: "fans", by: "alice", since: "2026-01-01T00:00:00Z" };

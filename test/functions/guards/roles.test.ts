@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { ActIntent } from "#events";
 import { quorumGuard } from "#functions/guards/quorum.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import { lastOf, lost, type Rig, rack, startRig, untouched } from "./rig.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import { lastOf, lost, type Rig, rack, startRig, untouched } from "../rig.ts";
 
 const controlPlanes = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ name: `cp-0${index + 1}`, role: "control-plane" as const }));

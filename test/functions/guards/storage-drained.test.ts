@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import powerCycle from "#functions/power-cycle.ts";
-import rebuild from "#functions/rebuild.ts";
-import upgrade from "#functions/upgrade.ts";
-import { question } from "./reload.ts";
-import { type Rig, startRig } from "./rig.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { question } from "../reload.ts";
+import { type Rig, startRig } from "../rig.ts";
 
 /** Ceph under Rook: a drain stops the OSD and mon pods of a machine, and Ceph is HEALTH_WARN until they run there again. */
 function rook(rig: Rig, names: readonly string[]) {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import powerCycle from "#functions/power-cycle.ts";
-import rebuild from "#functions/rebuild.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
-import { controlPlanes } from "./clusters.ts";
-import { startRig } from "./rig.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { controlPlanes } from "../clusters.ts";
+import { startRig } from "../rig.ts";
 
 const functions = [rollout, upgrade, rebuild, powerCycle];
 

@@ -2,12 +2,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { type ActIntent, createMemoryStore, type EventStore, type GuardSources, powerKey, runController, wattsKey } from "#events";
 import { wattsGuard } from "#functions/guards/watts.ts";
-import powerOn from "#functions/power-on.ts";
-import { preflightRun } from "#functions/rules/acts.ts";
-import { createWattsBudget } from "#functions/rules/watts.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { preflightRun } from "#functions/shared/rules/acts.ts";
+import { createWattsBudget } from "#functions/shared/rules/watts.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
-import { notTheSameLookAgain } from "./everywhere.ts";
-import { shows, startRig } from "./rig.ts";
+import { notTheSameLookAgain } from "../everywhere.ts";
+import { shows, startRig } from "../rig.ts";
 
 const off = (name: string) => ({ name, watts: 500, off: true });
 const seenOff = ({ kv }: EventStore, machine: string) => kv.put("seen", powerKey(machine), { machine, state: "off" }, 0);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import bootstrap from "#functions/bootstrap.ts";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import install from "#functions/install.ts";
+import bootstrap from "#functions/install/bootstrap.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import install from "#functions/install/install.ts";
 import { cluster, endOf } from "../clusters.ts";
 import { question, questions } from "../reload.ts";
 import { startRig } from "../rig.ts";

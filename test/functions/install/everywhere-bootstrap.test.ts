@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import bootstrap from "#functions/bootstrap.ts";
-import csrApprover from "#functions/csr-approver.ts";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import install from "#functions/install.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import bootstrap from "#functions/install/bootstrap.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import install from "#functions/install/install.ts";
 import { controlPlane, gentle, losing, type Story, tellInstalled } from "./everywhere-install.ts";
 
 const blank = { blank: true } as const;

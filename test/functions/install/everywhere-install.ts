@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { EventStore, FunctionSpec } from "#events";
-import { createLedger } from "#events/ledger.ts";
-import { createRuns } from "#events/runs.ts";
-import { createChildRuns } from "#functions/fleet/child-runs.ts";
+import { createRuns } from "#events/runs/runs.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
 import { crashEverywhere, createFakeWorld, type FakeMachineOptions, type FakeWorld, type History } from "#functions/testing/mod.ts";
 import { agreeing, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";

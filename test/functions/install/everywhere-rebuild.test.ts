@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import rebuild from "#functions/rebuild.ts";
+import rebuild from "#functions/install/rebuild.ts";
 import type { BmcFaults, FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
 import { type Story, tellInstalled } from "./everywhere-install.ts";
 

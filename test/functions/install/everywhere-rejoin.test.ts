@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import machineReboot from "#functions/machine-reboot.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import machineReboot from "#functions/power/machine-reboot.ts";
 import { joinTimeoutEvent } from "#functions/testing/deadlines.ts";
 import { controlPlane, losing, type Story, tellInstalled } from "./everywhere-install.ts";
 

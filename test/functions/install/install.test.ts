@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { planEvent } from "#events";
-import install from "#functions/install.ts";
-import powerOff from "#functions/power-off.ts";
+import install from "#functions/install/install.ts";
+import powerOff from "#functions/power/power-off.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { cluster as anyCluster, controlPlanes, endOf, inService, leftDisarmed, story, wasUntouched } from "../clusters.ts";
 import { type Rig, startRig, untouched } from "../rig.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import rebuild from "#functions/rebuild.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
 import { cluster, endOf, inService, rebuilt } from "../clusters.ts";
 
 test("a drained machine that somebody uncordons during a freeze is not wiped under its new pods", async () => {

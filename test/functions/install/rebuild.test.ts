@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { planEvent } from "#events";
-import nodeLost from "#functions/node-lost.ts";
-import rebuild from "#functions/rebuild.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { breakSystem, cluster, endOf, inService, rebuilt, story, wasUntouched } from "../clusters.ts";
 import { rack, seenToGo, startRig, untouched } from "../rig.ts";
 

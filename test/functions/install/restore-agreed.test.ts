@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { controlPlanes, endOf } from "../clusters.ts";
 import { question } from "../reload.ts";

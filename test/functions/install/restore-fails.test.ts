@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { createAttention } from "#events";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import powerOn from "#functions/power-on.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import powerOn from "#functions/power/power-on.ts";
 import { controlPlanes, endOf } from "../clusters.ts";
 import { startRig } from "../rig.ts";
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import install from "#functions/install.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import rebuild from "#functions/rebuild.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import install from "#functions/install/install.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { controlPlanes, endOf, inService, rebuilt } from "../clusters.ts";
 import { type Rig, shows, startRig } from "../rig.ts";
 

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import coldStart from "#functions/cold-start.ts";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import rebuild from "#functions/rebuild.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import coldStart from "#functions/ups/cold-start.ts";
 import { controlPlanes, endOf, rebuilt } from "../clusters.ts";
 import { question } from "../reload.ts";
 import { startRig } from "../rig.ts";

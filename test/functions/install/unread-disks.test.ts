@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import install from "#functions/install.ts";
+import install from "#functions/install/install.ts";
 import { breakSystem, cluster, endOf, rebuilt } from "../clusters.ts";
 import { question } from "../reload.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, outcomeOf } from "#events";
-import { startsRuns } from "#functions/fragments/make-safe.ts";
+import { startsRuns } from "#functions/shared/steps/make-safe.ts";
 import { type Played, play } from "./play.ts";
 import { stories, type Told } from "./stories.ts";
 

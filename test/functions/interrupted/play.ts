@@ -10,7 +10,7 @@ import {
   waitsFor,
 } from "#events";
 import { createIncarnation, type Incarnation } from "#events/testing/incarnation.ts";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld, type FakeWorldOptions, line } from "#functions/testing/mod.ts";
 import { assemble } from "../assemble.ts";
 

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { defineEvent, type Entry, type FunctionSpec, noteRestored, readJournal, waitsFor } from "#events";
-import { createJournal } from "#events/journal.ts";
-import { defineFunction } from "#functions/define.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
-import { cordon, uncordon } from "#functions/fragments/service.ts";
+import { createJournal } from "#events/runs/journal.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
+import { cordon, uncordon } from "#functions/shared/steps/service.ts";
 import { line } from "#functions/testing/mod.ts";
-import { outletOf, serves } from "../mains-site.ts";
+import { outletOf, serves } from "../power/outlets/mains-site.ts";
 import { type Hit, type Played, play, type Story } from "./play.ts";
 import { machine, stories } from "./stories.ts";
 

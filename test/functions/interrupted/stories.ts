@@ -1,8 +1,8 @@
 import { expect } from "vitest";
 import type { FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
-import { load } from "../checks.ts";
 import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outage.ts";
-import { serves } from "../mains-site.ts";
+import { serves } from "../power/outlets/mains-site.ts";
+import { load } from "../repair/checks/checks.ts";
 import { scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
 import type { Stage, Story } from "./play.ts";

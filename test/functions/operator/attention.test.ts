@@ -2,8 +2,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry, runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { findInCluster } from "#functions/recovery/problems.ts";
-import { lost, rack, startRig } from "./rig.ts";
+import { findInCluster } from "#functions/recovery/controllers/problems.ts";
+import { lost, rack, startRig } from "../rig.ts";
 
 const minutes = 60_000;
 /** Machines with odd numbers are on one switch, the others on another. gpu-10 has no BMC. */

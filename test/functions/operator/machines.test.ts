@@ -5,7 +5,7 @@ import { createPowers } from "#config/wire/powers.ts";
 import { mainsGuard } from "#functions/guards/mains.ts";
 import { listMachines } from "#functions/operator/machines.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
-import { pi, startFed } from "#test/functions/mains-site.ts";
+import { pi, startFed } from "#test/functions/power/outlets/mains-site.ts";
 import { guardsOf, startRig } from "#test/functions/rig.ts";
 
 /** Lists over a rack of one machine with a BMC on the wire. All that are asked for at once reach its BMC at once. */

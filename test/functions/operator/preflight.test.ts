@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createPreflight } from "#functions/operator/preflight.ts";
-import { witnessesThatAgree } from "#functions/rules/identity.ts";
-import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
+import { witnessesThatAgree } from "#functions/shared/rules/identity.ts";
+import { guardsOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 
 /** The guards' objections to acting on a machine, as lines. */
 async function against(rig: Rig, machine: string): Promise<string[]> {

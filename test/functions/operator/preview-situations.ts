@@ -1,7 +1,7 @@
 // The situations in which previews are recorded. A situation has one value of each aspect, and the first value is the usual one.
 import { noMains } from "#adapters/power/port.ts";
-import { listDisksStep } from "#functions/install/rules/missing.ts";
-import * as steps from "#functions/rules/journals.ts";
+import * as steps from "#functions/shared/rules/journals.ts";
+import { listDisksStep } from "#functions/shared/rules/missing-for-install.ts";
 
 const bmc = { kind: "redfish" };
 const wakeOnLan = { kind: "wol", can: ["on"] };

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { isBuiltin, loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { actsToCome, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { argumentsFor, aspects, combinations, usual } from "./preview-situations.ts";
 
 const legend = `Each function has its preview in the usual situation: ${Object.values(usual).join(", ")}.

@@ -4,10 +4,10 @@ import { newsLines, rolloutLines } from "#adapters/cli/rollout.ts";
 import { planEvent } from "#events";
 import { createRollouts } from "#functions/operator/rollouts.ts";
 import { sentenceOf } from "#functions/operator/story.ts";
-import rollout from "#functions/rollout.ts";
-import { traitsById } from "#functions/rules/traits.ts";
-import upgrade from "#functions/upgrade.ts";
-import { startSite } from "../diagnosis/site.ts";
+import { traitsById } from "#functions/shared/rules/traits.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { startSite } from "../repair/diagnosis/site.ts";
 import { startRig } from "../rig.ts";
 
 const data = { version: "v1.14.0" };

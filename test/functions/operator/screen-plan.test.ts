@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { powerCycle } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import { type Rig, startRig } from "../rig.ts";
 import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";

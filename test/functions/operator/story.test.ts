@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
-import { readFacts } from "#functions/fleet/read-facts.ts";
-import { statusOf } from "#functions/fleet/status.ts";
-import nodeLost from "#functions/node-lost.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
-import { readVersions } from "#functions/operator/machine-versions.ts";
 import { createStories, headlineOf } from "#functions/operator/story.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import recover from "#functions/recover.ts";
-import rollout from "#functions/rollout.ts";
-import { traitsById } from "#functions/rules/traits.ts";
-import upgrade from "#functions/upgrade.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import recover from "#functions/recovery/recover.ts";
+import { readFacts } from "#functions/shared/fleet/read-facts.ts";
+import { statusOf } from "#functions/shared/fleet/status.ts";
+import { readVersions } from "#functions/shared/probes/machine-versions.ts";
+import { traitsById } from "#functions/shared/rules/traits.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { lost, rack, startRig } from "#test/functions/rig.ts";
 
 async function site() {

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
 import { runController } from "#events";
 import { historyController } from "#functions/operator/screen/history.ts";
-import { sawReady } from "#functions/rules/journals.ts";
+import { sawReady } from "#functions/shared/rules/journals.ts";
 import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
 

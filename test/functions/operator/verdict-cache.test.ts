@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createFleetPicture } from "#events/fleet-picture.ts";
-import { createFlashes } from "#functions/firmware/records.ts";
-import { hardwareOf } from "#functions/fleet/drills.ts";
+import { createFleetPicture } from "#events/state/fleet-picture.ts";
 import { listMachines } from "#functions/operator/machines.ts";
+import { surveyReadiness } from "#functions/operator/readiness/survey.ts";
 import { createVerdictCache, guardScopes } from "#functions/operator/verdict-cache.ts";
-import { surveyReadiness } from "#functions/readiness/survey.ts";
+import { hardwareOf } from "#functions/shared/fleet/drills.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
 import { guardsOf, startRig } from "../rig.ts";
 
 const minutes = 60_000;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { powerKey } from "#events";
-import type { Ports } from "#functions/define.ts";
 import { heldByStore } from "#functions/operator/machine-state.ts";
 import { explainMachine } from "#functions/operator/why.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { lost, rack, startRig } from "#test/functions/rig.ts";
 
 async function site() {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { builtinFunctions } from "#config/wire/functions.ts";
 import { createMemoryStore, standingLeftOff } from "#events";
-import { createLedger } from "#events/ledger.ts";
+import { createLedger } from "#events/state/ledger.ts";
 import { defineFunction, defineMachineEvent, powerOffRequested } from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { startRig } from "../rig.ts";

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { leavesGateUnawaited } from "#events";
 import { defineEvent, defineFunction, z } from "#functions/mod.ts";
-import { startRig } from "./rig.ts";
+import { startRig } from "../rig.ts";
 
 const asked = defineEvent("asked", { origin: "external", schema: z.strictObject({ machine: z.string() }), key: (data) => data.machine });
 

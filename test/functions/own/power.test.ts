@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { parseConfig } from "#config/load.ts";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
-import { switchOff } from "#functions/fragments/switch-off.ts";
 import { defineFunction, defineMachineEvent, type FunctionSpec, planEvent, powerOffRequested, powerOnRequested } from "#functions/mod.ts";
-import powerOff from "#functions/power-off.ts";
-import { functionProblems } from "#functions/supervision/problems.ts";
+import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { switchOff } from "#functions/shared/steps/switch-off.ts";
 import { crashEverywhere, createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import { lastOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 import { scaleOf } from "../scaling/site.ts";

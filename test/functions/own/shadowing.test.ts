@@ -16,17 +16,17 @@ import {
   sleepRequested,
   summaryFromJournal,
 } from "#events";
-import csrApprover from "#functions/csr-approver.ts";
-import driftRepair from "#functions/drift-repair.ts";
-import { isSleep } from "#functions/fleet/fleet.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
 import { defineFunction, z } from "#functions/mod.ts";
-import builtinCycle from "#functions/power-cycle.ts";
-import { obeysQuietHours, sleeps } from "#functions/rules/acts.ts";
-import { budgetsOf } from "#functions/rules/budget.ts";
-import { createPrecedence, isClusterOnly } from "#functions/rules/precedence.ts";
-import { traitsOf } from "#functions/rules/traits.ts";
+import builtinCycle from "#functions/power/power-cycle.ts";
+import { isSleep } from "#functions/shared/fleet/fleet.ts";
+import { obeysQuietHours, sleeps } from "#functions/shared/rules/acts.ts";
+import { budgetsOf } from "#functions/shared/rules/budget.ts";
+import { createPrecedence, isClusterOnly } from "#functions/shared/rules/precedence.ts";
+import { traitsOf } from "#functions/shared/rules/traits.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
-import { startRig } from "./rig.ts";
+import { startRig } from "../rig.ts";
 
 /** Its data also fits most built-in events, so only the owner tells them apart. */
 const namesakeOf = (type: string) =>

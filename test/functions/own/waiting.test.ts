@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createHintSender } from "#adapters/triggers/hints.ts";
 import { cordon, defineFunction, defineMachineEvent, type FunctionSpec } from "#functions/mod.ts";
-import nodeLost from "#functions/node-lost.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import { rack, startRig } from "../rig.ts";
 

@@ -1,9 +1,9 @@
-import drill from "#functions/drill.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
-import { agreeing, machine, tellEverywhere } from "./everywhere.ts";
+import { agreeing, machine, tellEverywhere } from "../everywhere.ts";
 
 tellEverywhere({ spec: powerOff, where: "by Talos", data: { machine, hard: false }, ends: "off", off: 1, on: 0 }, [
   ["honest", "crash"],

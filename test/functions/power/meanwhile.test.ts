@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import { cluster, endOf } from "./clusters.ts";
-import { type FedSite, machine, outletOf, pi, server, serves, startFed } from "./mains-site.ts";
-import { questions } from "./reload.ts";
-import { minutes } from "./scaling/site.ts";
+import { cluster, endOf } from "../clusters.ts";
+import { questions } from "../reload.ts";
+import { minutes } from "../scaling/site.ts";
+import { type FedSite, machine, outletOf, pi, server, serves, startFed } from "./outlets/mains-site.ts";
 
 const ok = expect.stringMatching(/^ok/);
 

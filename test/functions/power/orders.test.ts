@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { coldStartRequested, driftCheckRequested, powerOnRequested } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import drill from "#functions/drill.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { lastOf, lost, rack, startRig, untouched } from "./rig.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { lastOf, lost, rack, startRig, untouched } from "../rig.ts";
 
 const cycle = (machine: string, more: object = {}) => ["power-cycle", { machine, ...more }] as const;
 const controlPlanes = ["cp-1", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" as const }));

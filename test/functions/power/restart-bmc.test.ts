@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { planEvent, UnsupportedError } from "#events";
-import restartBmc from "#functions/restart-bmc.ts";
-import revive from "#functions/revive.ts";
+import restartBmc from "#functions/power/restart-bmc.ts";
+import revive from "#functions/recovery/revive.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
-import { machine, server, serves, startFed } from "./mains-site.ts";
-import { guardsOf } from "./rig.ts";
-import { minutes } from "./scaling/site.ts";
+import { guardsOf } from "../rig.ts";
+import { minutes } from "../scaling/site.ts";
+import { machine, server, serves, startFed } from "./outlets/mains-site.ts";
 
 const restart = "bmc-restart-requested";
 const once = ["reset-controller"];

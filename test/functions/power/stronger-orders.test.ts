@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { createFakeUps } from "#functions/testing/mod.ts";
-import { cluster, endOf, inService } from "./clusters.ts";
-import { reload } from "./reload.ts";
-import { shows } from "./rig.ts";
-import { minutes, startSite } from "./scaling/site.ts";
-import { policy, startCloset } from "./ups/closet.ts";
+import { cluster, endOf, inService } from "../clusters.ts";
+import { reload } from "../reload.ts";
+import { shows } from "../rig.ts";
+import { minutes, startSite } from "../scaling/site.ts";
+import { policy, startCloset } from "../ups/closet.ts";
 
 const machine = "box";
 const to = "v1.14.1";

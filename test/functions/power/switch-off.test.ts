@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Rig, rack, startRig } from "./rig.ts";
+import { type Rig, rack, startRig } from "../rig.ts";
 
 const off = (rig: Rig, machine = "gpu-02", data: object = {}) => rig.say("power-off-requested", { machine, ...data });
 const sent = (rig: Rig, machine = "gpu-02") => rig.world.machine(machine).writes.map(({ verb }) => verb);

@@ -3,11 +3,11 @@ import { wayText } from "#adapters/operator/machines.ts";
 import { attestedPowers } from "#adapters/power/attested.ts";
 import type { Capability } from "#adapters/power/port.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
-import { waysOf } from "#functions/rules/ways.ts";
+import { waysOf } from "#functions/shared/rules/ways.ts";
 import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
-import { lastOf, lost, type Rig, shows, startRig, untouched } from "./rig.ts";
-import { minutes, startAsleep, startSite } from "./scaling/site.ts";
-import { startCloset } from "./ups/closet.ts";
+import { lastOf, lost, type Rig, shows, startRig, untouched } from "../rig.ts";
+import { minutes, startAsleep, startSite } from "../scaling/site.ts";
+import { startCloset } from "../ups/closet.ts";
 
 const machine = "box";
 const others = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];

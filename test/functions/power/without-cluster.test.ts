@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { LightsoutError } from "#events";
-import coldStart from "#functions/cold-start.ts";
-import drill from "#functions/drill.ts";
-import { drillLapsed } from "#functions/fleet/drills.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { drillLapsed } from "#functions/shared/fleet/drills.ts";
 import { crashEverywhere, createFakeWorld, type FakeMachineOptions, type FakeWorld } from "#functions/testing/mod.ts";
-import { notTheSameLookAgain } from "./everywhere.ts";
-import { lastOf, startRig } from "./rig.ts";
-import { startCloset } from "./ups/closet.ts";
+import coldStart from "#functions/ups/cold-start.ts";
+import { notTheSameLookAgain } from "../everywhere.ts";
+import { lastOf, startRig } from "../rig.ts";
+import { startCloset } from "../ups/closet.ts";
 
 const machine = "nas";
 const alive = "tcp://10.0.0.5:22";

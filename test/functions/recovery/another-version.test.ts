@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf, lost, type Rig, rack, startRig } from "./rig.ts";
+import { lastOf, lost, type Rig, rack, startRig } from "../rig.ts";
 
 /** Another version lies beside what runs, and starts next. */
 function arm(rig: Rig, version: string, machine = "gpu-02"): void {

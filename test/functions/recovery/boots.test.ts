@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { createRuns } from "#events";
-import drill from "#functions/drill.ts";
-import { readBoots } from "#functions/fleet/boots.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import { createBootWatcher } from "#functions/recovery/boot-watcher.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import { createBootWatcher } from "#functions/recovery/controllers/boot-watcher.ts";
+import { readBoots } from "#functions/shared/fleet/boots.ts";
 import { type Rig, rack, startRig } from "../rig.ts";
 
 const name = "gpu-02";

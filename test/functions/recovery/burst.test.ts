@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { hourMs } from "#events";
 import { burstGuard } from "#functions/guards/burst.ts";
-import nodeLost from "#functions/node-lost.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 
 test.for([
   ["open", "wait"],

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DeviceError, kindOfEntry, RefusedError } from "#events";
-import { serves } from "../mains-site.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { rack, startRig } from "../rig.ts";
 
 const machine = "gpu-02";

@@ -9,8 +9,8 @@ import {
   type RuntimeLog,
   runController,
 } from "#events";
-import { createJournal } from "#events/journal.ts";
-import { recoveryController } from "#functions/recovery/controller.ts";
+import { createJournal } from "#events/runs/journal.ts";
+import { recoveryController } from "#functions/recovery/controllers/controller.ts";
 import { createFakeTime, createFakeWorld, type FakeTime, type FakeWorld } from "#functions/testing/mod.ts";
 import { toyFunction } from "#test/events/runtime/toy.ts";
 

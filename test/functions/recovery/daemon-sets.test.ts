@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { builtinFunctions } from "#config/wire/functions.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import { serves } from "../mains-site.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { lost, type Rig, rack, startRig } from "../rig.ts";
 
 const machine = "gpu-02";

@@ -1,6 +1,6 @@
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { createEvidence } from "#functions/recovery/evidence.ts";
+import drill from "#functions/power/drill.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { createEvidence } from "#functions/shared/fleet/loss-evidence.ts";
 import { agreeing, machine, type Story, tellEverywhere } from "../everywhere.ts";
 
 const story = { spec: nodeLost, data: { machine }, meanwhile: agreeing, ends: "on", off: 1, on: 1, looks: 1 } as const;

@@ -1,4 +1,4 @@
-import nodeLost from "#functions/node-lost.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { agreeing, machine, tellEverywhere } from "../everywhere.ts";
 
 tellEverywhere({ spec: nodeLost, data: { machine }, prepare: (world) => world.machine(machine).hang(), ends: "on", off: 1, on: 1 }, [

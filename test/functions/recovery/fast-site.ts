@@ -1,8 +1,8 @@
 import { expect } from "vitest";
 import type { Machine } from "#adapters/inventory/port.ts";
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
+import drill from "#functions/power/drill.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import type { BmcFaults } from "#functions/testing/faults.ts";
 import { rack, startRig } from "../rig.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seenToGo, startRig, untouched } from "./rig.ts";
+import { seenToGo, startRig, untouched } from "../rig.ts";
 
 const rack = ["gpu-01", "gpu-02", "gpu-03"];
 

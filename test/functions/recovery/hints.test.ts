@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf, type Rig, rack, seenToGo, shows, startRig, untouched } from "./rig.ts";
+import { lastOf, type Rig, rack, seenToGo, shows, startRig, untouched } from "../rig.ts";
 
 const hint = (rig: Rig) => rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import lateReturn from "#functions/late-return.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import { findFalseProofs } from "#functions/recovery/false-proofs.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { findFalseProofs } from "#functions/recovery/controllers/false-proofs.ts";
+import lateReturn from "#functions/recovery/late-return.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import untaint from "#functions/recovery/untaint.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import untaint from "#functions/untaint.ts";
-import { serves } from "../mains-site.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { type Rig, startRig } from "../rig.ts";
 import { operatorOf } from "../scaling/operator.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { builtinFunctions } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
-import { serves, startOnUps } from "../mains-site.ts";
+import { serves, startOnUps } from "../power/outlets/mains-site.ts";
 import { startRig } from "../rig.ts";
 import { startAsleep } from "../scaling/site.ts";
 

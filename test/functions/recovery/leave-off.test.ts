@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { serves } from "../mains-site.ts";
-import { startSite } from "../readiness/site.ts";
+import { startSite } from "../operator/readiness/site.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { lastOf, rack, startRig } from "../rig.ts";
 
 const machine = "gpu-02";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { leasesOf } from "#functions/fragments/other-nodes.ts";
+import { leasesOf } from "#functions/shared/steps/other-nodes.ts";
 import { lastOf, lost, rack, seenToGo, startRig, untouched } from "../rig.ts";
 
 test("a repeated old event with the same id starts nothing new", async () => {

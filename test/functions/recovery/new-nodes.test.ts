@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { lightsout } from "#events";
-import { findNewNodes } from "#functions/recovery/new-nodes.ts";
+import { findNewNodes } from "#functions/recovery/controllers/new-nodes.ts";
 
 const now = Date.parse("2026-03-01T00:00:00Z");
 const uuid = "4c4c4544-0042-3510-8054-b4c04f564433";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { machine, tellEverywhere } from "../everywhere.ts";
 import { lastOf, lost, type Rig, rack, shows, startRig, untouched } from "../rig.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { createRecords, hardwareRecord, milliseconds } from "#events";
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import { learnPatience } from "#functions/recovery/rules/patience.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { learnPatience } from "#functions/shared/rules/recovery/patience.ts";
 import { rack, startRig, untouched } from "../rig.ts";
 
 const name = "gpu-02";

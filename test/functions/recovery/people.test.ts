@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { attestedPowers } from "#adapters/power/attested.ts";
-import { lastOf, lost, rack, seenToGo, shows, startRig, untouched } from "./rig.ts";
+import { lastOf, lost, rack, seenToGo, shows, startRig, untouched } from "../rig.ts";
 
 test("a machine that was switched off on purpose does not count as lost", async () => {
   const rig = await startRig({ machines: rack, watch: true });

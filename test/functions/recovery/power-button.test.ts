@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
-import { lost, rack, seenToGo, startRig } from "./rig.ts";
+import { lost, rack, seenToGo, startRig } from "../rig.ts";
 
 const machine = "gpu-02";
 const sent = ({ writes }: FakeMachine) => writes.map(({ verb }) => verb).filter((verb) => /^(power|force)-/.test(verb));

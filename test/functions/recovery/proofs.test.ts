@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { isDistrusted, kindOfEntry, powerRecord } from "#events";
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import { createFalseOffs } from "#functions/recovery/false-offs.ts";
-import { serves } from "../mains-site.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { createFalseOffs } from "#functions/recovery/controllers/false-offs.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { fastSite, name } from "./fast-site.ts";
 
 const off = { state: "off", raw: "Off" } as const;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { planEvent } from "#events";
-import nodeLost from "#functions/node-lost.ts";
-import powerOff from "#functions/power-off.ts";
-import recover from "#functions/recover.ts";
-import recoverEach from "#functions/recover-each.ts";
+import powerOff from "#functions/power/power-off.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import recover from "#functions/recovery/recover.ts";
+import recoverEach from "#functions/recovery/recover-each.ts";
 import { lastOf, lost, type Rig, rack, seenToGo, shows, startRig, untouched } from "../rig.ts";
 
 const functions = [nodeLost, recover, recoverEach, powerOff];

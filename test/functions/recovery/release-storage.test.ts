@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
 import type { Cluster, Owner } from "#adapters/cluster/port.ts";
 import { DeviceError } from "#events";
-import { findFailedTaint } from "#functions/recovery/failed-taint.ts";
-import { serves } from "../mains-site.ts";
+import { findFailedTaint } from "#functions/recovery/controllers/failed-taint.ts";
+import { serves } from "../power/outlets/mains-site.ts";
 import { lost, rack, startRig } from "../rig.ts";
 
 const minutes = 60_000;

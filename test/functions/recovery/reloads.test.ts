@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { handOverTimers } from "#events";
-import nodeLost from "#functions/node-lost.ts";
-import { readGrace } from "#functions/recovery/grace.ts";
+import { readGrace } from "#functions/recovery/controllers/grace.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { assemble } from "../assemble.ts";
 import { only, startControllers } from "../controllers.ts";
 import { rack, startRig } from "../rig.ts";

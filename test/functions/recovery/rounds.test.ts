@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMemoryStore, createWorker, type GuardSources, runController, startRounds } from "#events";
-import { createHistory } from "#functions/fleet/history.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { recoveryController } from "#functions/recovery/controller.ts";
-import { createPrecedence } from "#functions/rules/precedence.ts";
+import { recoveryController } from "#functions/recovery/controllers/controller.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { switchedOffBy } from "#events";
-import { type Rig, rack, startRig } from "./rig.ts";
+import { type Rig, rack, startRig } from "../rig.ts";
 
 const machine = "gpu-02";
 

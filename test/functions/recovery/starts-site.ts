@@ -1,7 +1,7 @@
-import controlPlaneLost from "#functions/control-plane-lost.ts";
-import nodeLost from "#functions/node-lost.ts";
-import quorumLost from "#functions/quorum-lost.ts";
-import recover from "#functions/recover.ts";
+import controlPlaneLost from "#functions/control-plane/control-plane-lost.ts";
+import quorumLost from "#functions/control-plane/quorum-lost.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import recover from "#functions/recovery/recover.ts";
 import { startRig } from "../rig.ts";
 
 export type Path = "node-lost" | "quorum, unasked" | "quorum, asked";

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { createHistory } from "#functions/fleet/history.ts";
 import { explainMachine } from "#functions/operator/why.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
 import { assemble } from "../assemble.ts";
 import { only, startControllers } from "../controllers.ts";
-import { startSite } from "../readiness/site.ts";
+import { startSite } from "../operator/readiness/site.ts";
 import { graceSeconds, type Path, type StartsSite, startsSite } from "./starts-site.ts";
 
 const lifeOf = async ({ name, rig }: StartsSite) => (await rig.runtime.ledger.of(name)).life;

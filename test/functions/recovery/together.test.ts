@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { createStorms } from "#events";
-import coldStart from "#functions/cold-start.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { surveyReadiness } from "#functions/readiness/survey.ts";
+import { surveyReadiness } from "#functions/operator/readiness/survey.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import coldStart from "#functions/ups/cold-start.ts";
 import { guardsOf, rack, startRig, untouched } from "../rig.ts";
 
 const minutes = 60_000;

@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { parseConfig } from "#config/load.ts";
 import { openTalos } from "#config/wire/os.ts";
-import coldStart from "#functions/cold-start.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { etcdOf, pictureOf } from "#functions/probes/etcd-picture.ts";
-import { judgeQuorum } from "#functions/rules/etcd.ts";
-import { lastOf, lost, type Rig, rack, shows, startRig } from "./rig.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { etcdOf, pictureOf } from "#functions/shared/probes/etcd-picture.ts";
+import { judgeQuorum } from "#functions/shared/rules/etcd.ts";
+import coldStart from "#functions/ups/cold-start.ts";
+import { lastOf, lost, type Rig, rack, shows, startRig } from "../rig.ts";
 
 const config = parseConfig("site: test", { file: "lightsout.yaml", folder: "/", env: {} });
 

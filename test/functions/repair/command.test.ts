@@ -2,8 +2,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
 import { parseConfig } from "#config/load.ts";
-import { database, load } from "../checks.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { database, load } from "./checks/checks.ts";
 import { machine, nothing, startSite } from "./site.ts";
 
 /** A site whose first machine has had a dead kubelet for some minutes, with its API and the command line. */

@@ -1,6 +1,6 @@
 import type { Diagnosis } from "#adapters/operator/port.ts";
-import nodeLost from "#functions/node-lost.ts";
-import repair from "#functions/repair.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import repair from "#functions/repair/repair.ts";
 import type { FakeWorld, SicknessKind } from "#functions/testing/mod.ts";
 import { machine, tellEverywhere } from "../everywhere.ts";
 

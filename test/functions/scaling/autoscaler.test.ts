@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { startNodeGroups } from "#functions/autoscaler/node-groups.ts";
-import type { Submit } from "#functions/autoscaler/orders.ts";
+import { startNodeGroups } from "#functions/scaling/autoscaler/node-groups.ts";
+import type { Submit } from "#functions/scaling/autoscaler/orders.ts";
 import { seenToGo } from "../rig.ts";
 import { alike, minutes, mixed, startSite } from "./site.ts";
 

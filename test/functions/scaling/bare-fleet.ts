@@ -1,11 +1,11 @@
 import type { Load, Scheduling, Template } from "#adapters/scheduling/port.ts";
 import type { Clock } from "#events";
-import type { Fleet, Member } from "#functions/fleet/fleet.ts";
-import type { Demand, PlannedWake, ScaleRecords } from "#functions/fleet/records.ts";
-import type { Policy } from "#functions/rules/policy.ts";
-import { createDemandKeeper } from "#functions/scaling/demands.ts";
-import { planWakes } from "#functions/scaling/up.ts";
-import { whyPod } from "#functions/scaling/why-pod.ts";
+import { createDemandKeeper } from "#functions/scaling/controllers/demands.ts";
+import { planWakes } from "#functions/scaling/planner/up.ts";
+import { whyPod } from "#functions/scaling/planner/why-pod.ts";
+import type { Fleet, Member } from "#functions/shared/fleet/fleet.ts";
+import type { Demand, PlannedWake, ScaleRecords } from "#functions/shared/records/scaling.ts";
+import type { Policy } from "#functions/shared/rules/policy.ts";
 
 /** The planner and the keeper of its causes, without runs: machines with these templates sleep, and serve as soon as the test says so. */
 export function createBareFleet(templates: readonly Template[], scheduling: Pick<Scheduling, "selects">) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createLearner } from "#functions/scaling/learner.ts";
+import { createLearner } from "#functions/scaling/controllers/learner.ts";
 
 test("the Node of a sleeper that has started by itself is not remembered in the moment of its wake", async () => {
   let now = 0;

@@ -1,5 +1,5 @@
 import { loadFunctions } from "#config/wire/functions.ts";
-import type { Policy, Scale } from "#functions/rules/policy.ts";
+import type { Policy, Scale } from "#functions/shared/rules/policy.ts";
 import { type Rig, startRig } from "../rig.ts";
 
 export const minutes = 60_000;

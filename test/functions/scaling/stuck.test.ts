@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { createScaleRecords } from "#functions/fleet/records.ts";
-import { scalingController } from "#functions/scaling/controller.ts";
-import { createPlanner } from "#functions/scaling/planner.ts";
-import { planWakes } from "#functions/scaling/up.ts";
+import { scalingController } from "#functions/scaling/controllers/controller.ts";
+import { createPlanner } from "#functions/scaling/planner/planner.ts";
+import { planWakes } from "#functions/scaling/planner/up.ts";
+import { createScaleRecords } from "#functions/shared/records/scaling.ts";
 import { podsOf, shapeOf } from "../shapes.ts";
 import { alike, minutes, startAsleep, startSite } from "./site.ts";
 

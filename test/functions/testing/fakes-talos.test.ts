@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Talos } from "#adapters/os/port.ts";
 import type { ActVerb, Duration } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { createFakeTime, createFakeWorld, type FakeWorldOptions } from "#functions/testing/mod.ts";
 
 const cps = (...names: string[]) => names.map((name) => ({ name, role: "control-plane" as const, address: `10.0.0.${name.at(-1)}` }));

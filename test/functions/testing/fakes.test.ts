@@ -99,7 +99,7 @@ test('a functions folder outside this project can import everything from "lights
     console.log(typeof testRun, typeof crashEverywhere, world.machine("nuc-1").power());
     export default defineFunction({ id: "mine", on: powerCycle, uses: [], timeout: "1m" }, async () => undefined);`,
   );
-  const loader = new URL("../../config/wire/functions.ts", import.meta.url).href;
+  const loader = new URL("../../../config/wire/functions.ts", import.meta.url).href;
   const code = `const { loadFunctions } = await import(${JSON.stringify(loader)});
     console.log((await loadFunctions(${JSON.stringify(folder)})).map((spec) => spec.id).join());`;
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", code], { cwd: folder });

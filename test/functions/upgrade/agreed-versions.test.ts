@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import rebuild from "#functions/rebuild.ts";
+import rebuild from "#functions/install/rebuild.ts";
 import { cluster, endOf, inService } from "../clusters.ts";
 import { questions, reload } from "../reload.ts";
 

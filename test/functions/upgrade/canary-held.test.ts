@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf } from "../clusters.ts";
 import { question, reload } from "../reload.ts";
 import { startRig } from "../rig.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import powerOff from "#functions/power-off.ts";
-import rebuild from "#functions/rebuild.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerOff from "#functions/power/power-off.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { question } from "../reload.ts";
 import { startRig } from "../rig.ts";
 

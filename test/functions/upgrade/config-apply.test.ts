@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LightsoutError } from "#events";
-import configApply from "#functions/config-apply.ts";
-import configRollout from "#functions/config-rollout.ts";
+import configApply from "#functions/upgrade/config-apply.ts";
+import configRollout from "#functions/upgrade/config-rollout.ts";
 import { controlPlanes } from "../clusters.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import configApply from "#functions/config-apply.ts";
-import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
+import configApply from "#functions/upgrade/config-apply.ts";
 import { agreeing, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";
 

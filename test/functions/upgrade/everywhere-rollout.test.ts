@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { createBus, type EventStore, stableId, upgradeRequested } from "#events";
-import type { ChildRuns } from "#functions/fleet/child-runs.ts";
-import rollout from "#functions/rollout.ts";
+import type { ChildRuns } from "#functions/shared/fleet/child-runs.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
+import rollout from "#functions/upgrade/rollout.ts";
 import { agreeing, notTheSameLookAgain } from "../everywhere.ts";
 
 const to = "v1.14.0";

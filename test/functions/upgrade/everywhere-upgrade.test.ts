@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { EventStore } from "#events";
-import { createLedger } from "#events/ledger.ts";
+import { createLedger } from "#events/state/ledger.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History, type TalosFaults } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";
 

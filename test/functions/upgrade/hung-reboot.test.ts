@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { configApplyRequested } from "#events";
-import { noteBoot } from "#functions/fleet/boots.ts";
+import { noteBoot } from "#functions/shared/fleet/boots.ts";
 import type { FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
-import { load } from "../checks.ts";
 import { endOf, inService } from "../clusters.ts";
+import { load } from "../repair/checks/checks.ts";
 import { shows, startRig } from "../rig.ts";
 
 const functions = await loadFunctions(undefined);

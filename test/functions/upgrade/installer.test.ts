@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DeviceError, UnsupportedError } from "#events";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf, inService } from "../clusters.ts";
 import { lastOf, startRig } from "../rig.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { FakeSlot } from "#functions/testing/system.ts";
-import { machine, startSite } from "./repair/site.ts";
-import { lastOf, type Rig } from "./rig.ts";
+import { machine, startSite } from "../repair/site.ts";
+import { lastOf, type Rig } from "../rig.ts";
 
 const version = "v1.13.10";
 const byHand = "b".repeat(64);

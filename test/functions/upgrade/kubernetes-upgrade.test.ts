@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { planEvent } from "#events";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { isOlderMinor, kubernetesObstacle, oldestOf } from "#functions/shared/rules/upgrade/kubernetes-path.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { isOlderMinor, kubernetesObstacle, oldestOf } from "#functions/upgrade/rules/kubernetes-path.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
 import { lastOf, type Rig, shows, startRig } from "../rig.ts";
 
 describe("the upgrade path of Kubernetes", () => {

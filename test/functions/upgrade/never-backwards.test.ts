@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import rollout from "#functions/rollout.ts";
+import { kubernetesObstacle } from "#functions/shared/rules/upgrade/kubernetes-path.ts";
+import { upgradeObstacle } from "#functions/shared/rules/upgrade/upgrade-path.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { kubernetesObstacle } from "#functions/upgrade/rules/kubernetes-path.ts";
-import { upgradeObstacle } from "#functions/upgrade/rules/upgrade-path.ts";
-import upgrade from "#functions/upgrade.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { question } from "../reload.ts";
 import { shows, startRig } from "../rig.ts";
 

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { pendingUpgradesController } from "#adapters/os/watcher.ts";
 import { runController } from "#events";
-import nodeLost from "#functions/node-lost.ts";
-import powerOn from "#functions/power-on.ts";
-import rebuild from "#functions/rebuild.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf } from "../clusters.ts";
 import { type Rig, startRig } from "../rig.ts";
 

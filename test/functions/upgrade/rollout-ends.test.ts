@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { cluster, endOf } from "../clusters.ts";
 import { startRig } from "../rig.ts";
 

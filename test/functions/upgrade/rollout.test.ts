@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { planEvent } from "#events";
-import { patternsRecord } from "#functions/outages/records.ts";
-import rollout from "#functions/rollout.ts";
+import { patternsRecord } from "#functions/shared/records/outages.ts";
+import { wavesOf } from "#functions/shared/rules/upgrade/waves.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { wavesOf } from "#functions/upgrade/rules/waves.ts";
-import upgrade from "#functions/upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
 
 const [from, to] = ["v1.13.9", "v1.14.0"];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import rollout from "#functions/rollout.ts";
-import { countOf } from "#functions/upgrade/rules/rollout-plan.ts";
-import upgrade from "#functions/upgrade.ts";
+import { countOf } from "#functions/shared/rules/upgrade/rollout-plan.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { controlPlanes } from "../clusters.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
 

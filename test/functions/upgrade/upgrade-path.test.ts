@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import rollout from "#functions/rollout.ts";
-import { upgradeObstacle } from "#functions/upgrade/rules/upgrade-path.ts";
-import upgrade from "#functions/upgrade.ts";
+import { upgradeObstacle } from "#functions/shared/rules/upgrade/upgrade-path.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf } from "../clusters.ts";
 import { question } from "../reload.ts";
 import { startRig, untouched } from "../rig.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { reload } from "../reload.ts";
 import { lastOf, startRig } from "../rig.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { installBeside } from "#functions/testing/system.ts";
-import upgrade from "#functions/upgrade.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { endOf, inService } from "../clusters.ts";
 import { shows, startRig } from "../rig.ts";
 

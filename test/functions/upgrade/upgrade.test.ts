@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { UnsupportedError } from "#events";
-import drill from "#functions/drill.ts";
-import { cordon } from "#functions/fragments/service.ts";
+import rebuild from "#functions/install/rebuild.ts";
 import { defineFunction, powerCycle } from "#functions/mod.ts";
-import rebuild from "#functions/rebuild.ts";
-import upgrade from "#functions/upgrade.ts";
+import drill from "#functions/power/drill.ts";
+import { cordon } from "#functions/shared/steps/service.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 import { lastOf, type Rig, startRig, untouched } from "../rig.ts";
 
 const to = "v1.14.0";

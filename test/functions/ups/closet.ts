@@ -1,16 +1,16 @@
 import { onTestFinished } from "vitest";
 import { createMemoryStore, createWorker } from "#events";
 import { createIncarnation } from "#events/testing/incarnation.ts";
-import batteryBack from "#functions/battery-back.ts";
-import batteryOff from "#functions/battery-off.ts";
-import type { Ports } from "#functions/define.ts";
-import { createShed } from "#functions/fleet/shed.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { createPrecedence } from "#functions/rules/precedence.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import { createShed } from "#functions/shared/fleet/shed.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
+import { fedBy, type UpsPolicy } from "#functions/shared/rules/ups/battery.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
-import { fedBy, type UpsPolicy } from "#functions/ups/rules/battery.ts";
+import batteryBack from "#functions/ups/battery-back.ts";
+import batteryOff from "#functions/ups/battery-off.ts";
 import { only, startControllers } from "../controllers.ts";
 import { guardsOf } from "../rig.ts";
 

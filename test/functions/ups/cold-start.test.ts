@@ -2,14 +2,14 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
 import { planEvent, UnsupportedError } from "#events";
-import coldStart from "#functions/cold-start.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerOff from "#functions/power-off.ts";
-import powerOn from "#functions/power-on.ts";
-import { judgeEtcd } from "#functions/rules/etcd.ts";
-import { stagesOf } from "#functions/rules/stages.ts";
+import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { judgeEtcd } from "#functions/shared/rules/etcd.ts";
+import { stagesOf } from "#functions/shared/rules/stages.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { lastOf, type Rig, startRig } from "./rig.ts";
+import coldStart from "#functions/ups/cold-start.ts";
+import { lastOf, type Rig, startRig } from "../rig.ts";
 
 const site: readonly FakeMachineOptions[] = [
   ...["gpu-01", "gpu-02", "gpu-03"].map((name) => ({ name, pool: "gpu" })),

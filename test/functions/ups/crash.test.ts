@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { createLedger, createRecords, type EventStore } from "#events";
-import batteryBack from "#functions/battery-back.ts";
-import batteryOff from "#functions/battery-off.ts";
-import { createShed } from "#functions/fleet/shed.ts";
-import { upsKey } from "#functions/fleet/supplies.ts";
+import { createShed } from "#functions/shared/fleet/shed.ts";
+import { upsKey } from "#functions/shared/fleet/supplies.ts";
+import { nextSeen } from "#functions/shared/rules/ups/battery.ts";
 import { crashEverywhere, createFakeUps, createFakeWorld, type FakeClock, type Scenario } from "#functions/testing/mod.ts";
-import { nextSeen } from "#functions/ups/rules/battery.ts";
+import batteryBack from "#functions/ups/battery-back.ts";
+import batteryOff from "#functions/ups/battery-off.ts";
 import { guardsOf } from "../rig.ts";
 import { policy } from "./closet.ts";
 

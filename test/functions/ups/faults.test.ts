@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { renderProblem } from "#events";
-import { findUpsFaults } from "#functions/ups/fault-problems.ts";
+import { findUpsFaults } from "#functions/ups/controllers/fault-problems.ts";
 import { startCloset } from "./closet.ts";
 
 const listed = async ({ runtime, supplies }) => (await findUpsFaults(runtime, supplies)).map(({ kind, what }) => `${kind}: ${what}`);

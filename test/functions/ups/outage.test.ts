@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { onBattery, upsSeen } from "#functions/fleet/supplies.ts";
+import { onBattery, upsSeen } from "#functions/shared/fleet/supplies.ts";
 import { startCloset } from "./closet.ts";
 
 const all = "cp gpu web osd";

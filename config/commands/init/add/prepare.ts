@@ -1,7 +1,7 @@
 import { Failure, type InitInstall, type InitMachine } from "#adapters/cli/mod.ts";
 import { blanksIn } from "#adapters/machineconfig/blanks.ts";
 import { findDuplicates } from "#adapters/machineconfig/duplicates.ts";
-import { initCommand, type Missing, missingSettings } from "#functions/install/rules/missing.ts";
+import { initCommand, type Missing, missingSettings } from "#functions/shared/rules/missing-for-install.ts";
 import type { MachineConfig } from "../../../schema/schema.ts";
 import type { Environment } from "../../../schema/secret.ts";
 import { declarationsOf } from "../../../wire/machines.ts";

@@ -12,10 +12,10 @@ import {
   type SiteController,
   talosVersionIn,
 } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { readRunning } from "../../probes/running-config.ts";
+import { copiesAfter, isTrial, type Sighting } from "../../rules/follow/copies.ts";
 import { type Obstacle, patienceMs, staleCopies } from "./problems.ts";
-import { readRunning } from "./reading.ts";
-import { copiesAfter, isTrial, type Sighting } from "./rules/copies.ts";
 
 type Following = Pick<Ports, "cluster" | "configs" | "inventory" | "talos">;
 

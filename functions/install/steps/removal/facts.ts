@@ -1,16 +1,16 @@
 import type { RemovalEffect } from "#adapters/storage/port.ts";
 import { answerOrReason, applyManifest, listed, RefusedError } from "#events";
-import type { Ports } from "../../define.ts";
-import { findMember, type OwnMember } from "../../fragments/etcd.ts";
-import { mustBeOff } from "../../fragments/off.ts";
-import { requireTalosRole } from "../../fragments/talos-role.ts";
-import { type DiskPlan, identityOf, planDisks } from "../../install/steps/disks.ts";
-import { reports } from "../../install/steps/wipe-question.ts";
-import { controlPlanesOf, etcdOf, pictureOf } from "../../probes/etcd-picture.ts";
-import { judgeQuorum } from "../../rules/etcd.ts";
-import { hasBmcThatCuts } from "../../rules/ladder.ts";
-import { cannotBeCut } from "../../rules/ways.ts";
-import { spareCapacity } from "../../scaling/rules/placement.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { controlPlanesOf, etcdOf, pictureOf } from "../../../shared/probes/etcd-picture.ts";
+import { judgeQuorum } from "../../../shared/rules/etcd.ts";
+import { hasBmcThatCuts } from "../../../shared/rules/ladder.ts";
+import { spareCapacity } from "../../../shared/rules/scheduling/placement.ts";
+import { cannotBeCut } from "../../../shared/rules/ways.ts";
+import { findMember, type OwnMember } from "../../../shared/steps/etcd.ts";
+import { mustBeOff } from "../../../shared/steps/off.ts";
+import { requireTalosRole } from "../../../shared/steps/talos-role.ts";
+import { type DiskPlan, identityOf, planDisks } from "../disks.ts";
+import { reports } from "../wipe-question.ts";
 
 export interface RemovalRequest {
   readonly machine: string;

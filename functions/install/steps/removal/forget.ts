@@ -1,9 +1,9 @@
 import type { Obligation, Step } from "#events";
-import type { Ports } from "../../define.ts";
-import { findMember, removeDeadMember } from "../../fragments/etcd.ts";
-import type { Taken } from "../../fragments/snapshot.ts";
-import { asRefusal, type Condition, outageAttempts, prefixed } from "../../fragments/steps.ts";
-import { leaveWithFreshSnapshot } from "../../install/steps/decommission.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { findMember, removeDeadMember } from "../../../shared/steps/etcd.ts";
+import type { Taken } from "../../../shared/steps/snapshot.ts";
+import { asRefusal, type Condition, outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
+import { leaveWithFreshSnapshot } from "../decommission.ts";
 import { isRunning, type RemovalFacts } from "./facts.ts";
 
 /** Removes the etcd member of a machine that is off. It may have been unable to leave, or have rejoined after a reboot. */

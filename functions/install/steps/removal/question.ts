@@ -10,10 +10,10 @@ import {
   type Step,
   switchesOff,
 } from "#events";
-import type { Ports } from "../../define.ts";
-import { agreedTo, type Question } from "../../fragments/agreed.ts";
-import { onlyIf } from "../../fragments/steps.ts";
-import { identityOf } from "../../install/steps/disks.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { agreedTo, type Question } from "../../../shared/steps/agreed.ts";
+import { onlyIf } from "../../../shared/steps/steps.ts";
+import { identityOf } from "../disks.ts";
 import { isRunning, type RemovalFacts, type RemovalRequest, readActivity, readDisks, readRemoval, readStorage } from "./facts.ts";
 
 const stateTexts: Readonly<Record<RemovalFacts["state"], string>> = {

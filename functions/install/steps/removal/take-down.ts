@@ -1,18 +1,18 @@
 import { type ActOutcome, RefusedError, type Step } from "#events";
-import type { Ports } from "../../define.ts";
-import { detachedOrAgreed } from "../../fragments/detached.ts";
-import { takeOutOfService } from "../../fragments/drain.ts";
-import { actWhenDrained } from "../../fragments/drained.ts";
-import { canLeaveEtcd, forfeitLeadership, leaveEtcd } from "../../fragments/etcd.ts";
-import { fence } from "../../fragments/fence.ts";
-import { mustBeOffAndUnreported, offUnlessUnproven } from "../../fragments/off.ts";
-import { orBackInService } from "../../fragments/service.ts";
-import type { Taken } from "../../fragments/snapshot.ts";
-import { type Condition, prefixed } from "../../fragments/steps.ts";
-import { shutdownTime, switchOff } from "../../fragments/switch-off.ts";
-import { requireWayToSwitchOff } from "../../fragments/wake-only.ts";
-import { leaveWithFreshSnapshot, wipeBySelf } from "../../install/steps/decommission.ts";
-import { wakesOnly } from "../../rules/ways.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { wakesOnly } from "../../../shared/rules/ways.ts";
+import { detachedOrAgreed } from "../../../shared/steps/detached.ts";
+import { takeOutOfService } from "../../../shared/steps/drain.ts";
+import { actWhenDrained } from "../../../shared/steps/drained.ts";
+import { canLeaveEtcd, forfeitLeadership, leaveEtcd } from "../../../shared/steps/etcd.ts";
+import { fence } from "../../../shared/steps/fence.ts";
+import { mustBeOffAndUnreported, offUnlessUnproven } from "../../../shared/steps/off.ts";
+import { orBackInService } from "../../../shared/steps/service.ts";
+import type { Taken } from "../../../shared/steps/snapshot.ts";
+import { type Condition, prefixed } from "../../../shared/steps/steps.ts";
+import { shutdownTime, switchOff } from "../../../shared/steps/switch-off.ts";
+import { requireWayToSwitchOff } from "../../../shared/steps/wake-only.ts";
+import { leaveWithFreshSnapshot, wipeBySelf } from "../decommission.ts";
 import { attestCommand, type RemovalFacts } from "./facts.ts";
 
 /** Drains a running machine, lets it leave etcd, and shuts it down or wipes it. Returns the check that it is still off. */

@@ -1,7 +1,7 @@
 import type { Availability, DurationSummary, OutageReport } from "#adapters/operator/port.ts";
 import { outageCauseText } from "#adapters/operator/port.ts";
+import type { MachineLog, OffPeriod, OutageRecord, Span } from "../../../shared/rules/outage.ts";
 import { partsOf, podsFreedMs, recoveryMs, waitedMs } from "./durations.ts";
-import type { MachineLog, OffPeriod, OutageRecord, Span } from "./outage.ts";
 import { clip, lengthOf } from "./spans.ts";
 
 /** The period of a report. */

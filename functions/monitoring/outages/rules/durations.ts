@@ -1,4 +1,4 @@
-import type { OutageRecord, Span } from "./outage.ts";
+import type { OutageRecord, Span } from "../../../shared/rules/outage.ts";
 import { clip, lengthOf } from "./spans.ts";
 
 /** Splits an outage into its planned and unplanned spans. One of the two is usually empty. */

@@ -1,5 +1,5 @@
 // Groups simultaneous outages. In this file, an "event" is such a group, not a message on the event bus.
-import type { OutageRecord } from "./outage.ts";
+import type { OutageRecord } from "../../../shared/rules/outage.ts";
 
 /** Outages that start within this time of an event's first outage belong to that event. */
 const togetherMs = 60_000;

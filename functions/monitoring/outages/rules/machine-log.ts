@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { NodeVersions } from "#adapters/operator/port.ts";
 import { dayMs, isAsleep, type LedgerEntry } from "#events";
-import { type MachineLog, type OffKind, type OffPeriod, retentionMs } from "./outage.ts";
+import { type MachineLog, type OffKind, type OffPeriod, retentionMs } from "../../../shared/rules/outage.ts";
 
 /** Limits for one machine. Beyond them, its oldest history is deleted and becomes unknown time. */
 export const maxOutages = 1000;

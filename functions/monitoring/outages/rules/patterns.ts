@@ -1,7 +1,7 @@
 import type { OutageCause, OutagePattern } from "#adapters/operator/port.ts";
 import { dayMs } from "#events";
+import type { MachineLog, OutageRecord } from "../../../shared/rules/outage.ts";
 import { eventsOf, failingTogether, machinesOf } from "./events.ts";
-import type { MachineLog, OutageRecord } from "./outage.ts";
 
 /** A machine with this many unexplained outages within `patternDays` is a repeat offender. */
 const offenderOutages = 3;

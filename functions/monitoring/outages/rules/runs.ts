@@ -14,7 +14,7 @@ import {
   type RunSummary,
   switchesOff,
 } from "#events";
-import type { OutageRecord, Span } from "./outage.ts";
+import type { OutageRecord, Span } from "../../../shared/rules/outage.ts";
 import { clip, lengthOf, mergeSpans } from "./spans.ts";
 
 /** A run with its journal. Lists of them are sorted oldest first. */

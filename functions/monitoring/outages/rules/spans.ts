@@ -1,4 +1,4 @@
-import { type Coverage, retentionMs, type Span } from "./outage.ts";
+import { type Coverage, retentionMs, type Span } from "../../../shared/rules/outage.ts";
 
 /** How often the leader confirms that it watches the cluster. */
 export const heartbeatMs = 60_000;

@@ -1,7 +1,7 @@
 import type { TimelineSegment } from "#adapters/operator/port.ts";
+import type { Span } from "../../../shared/rules/outage.ts";
 import { loggedSpan, type MachineHistory, type Period } from "./availability.ts";
 import { partsOf } from "./durations.ts";
-import type { Span } from "./outage.ts";
 import { clip, lengthOf } from "./spans.ts";
 
 /** Segments of one state that are closer than this part of the period are joined, which bounds the size of a timeline. */

@@ -1,5 +1,5 @@
 import { type BootSignalKind, type BootSignals, bootSignalKinds } from "#adapters/power/port.ts";
-import { hasMoved, hungAfterMs, maxGapMs } from "../../recovery/rules/evidence.ts";
+import { hasMoved, hungAfterMs, maxGapMs } from "../../../shared/rules/recovery/evidence.ts";
 
 /** One reading of a machine during a reboot. The signs of life are probed after the boot signals were read. */
 export interface Sample {

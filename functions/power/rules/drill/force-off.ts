@@ -1,8 +1,8 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { listed, runOfSource } from "#events";
-import type { ForceOffWish } from "../../rules/drill.ts";
-import { isCutByOutlets } from "../../rules/mains.ts";
-import { cannotBeCut } from "../../rules/ways.ts";
+import type { ForceOffWish } from "../../../shared/rules/drill.ts";
+import { isCutByOutlets } from "../../../shared/rules/mains.ts";
+import { cannotBeCut } from "../../../shared/rules/ways.ts";
 
 /** The Nodes that hold replicated storage, each with its reason; or why no Node can be called safe. */
 export type StorageNodes = ReadonlyMap<string, string> | string;

@@ -1,12 +1,12 @@
 import { type Drill, isSameJson, neverNeedless, present, runOfSource, type Step } from "#events";
-import type { Ports } from "../../define.ts";
-import { agreedDrill } from "../../fleet/drills.ts";
-import { agreeToCut } from "../../fragments/mains.ts";
-import { outletIds, requireOutlets } from "../../probes/mains.ts";
-import type { ForceOffWish } from "../../rules/drill.ts";
-import { mayForceSteps } from "../../rules/journals.ts";
-import { concernsOf, type OutletIds } from "../../rules/mains.ts";
-import { coversForceOff, forceOffText, forceOffWish, notPrompted, whyNotForced } from "../rules/force-off.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { agreedDrill } from "../../../shared/fleet/drills.ts";
+import { outletIds, requireOutlets } from "../../../shared/probes/mains.ts";
+import type { ForceOffWish } from "../../../shared/rules/drill.ts";
+import { mayForceSteps } from "../../../shared/rules/journals.ts";
+import { concernsOf, type OutletIds } from "../../../shared/rules/mains.ts";
+import { agreeToCut } from "../../../shared/steps/mains.ts";
+import { coversForceOff, forceOffText, forceOffWish, notPrompted, whyNotForced } from "../../rules/drill/force-off.ts";
 import { readStorageNodes } from "./forced-cycle.ts";
 
 /** The event that requests a drill. */

@@ -1,15 +1,15 @@
 import type { BootSignals } from "#adapters/power/port.ts";
 import { type Act, answerOrReason, type Entry, milliseconds, type PastAct, type Step, withTimeout } from "#events";
-import type { Ports } from "../../define.ts";
-import { actWhenDrained } from "../../fragments/drained.ts";
-import { nodeIfReachable } from "../../fragments/restarted.ts";
-import { noteBefore, proveReturned } from "../../fragments/service.ts";
-import { prefixed } from "../../fragments/steps.ts";
-import { rebootThroughFirmware } from "../../fragments/talos-role.ts";
-import { bootTimeout } from "../../probes/lost.ts";
-import type { Measured } from "../../recovery/evidence.ts";
-import { manualRebootStep } from "../../rules/journals.ts";
-import { chooseSignal, type Sample } from "../rules/calibration.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import type { Measured } from "../../../shared/fleet/loss-evidence.ts";
+import { bootTimeout } from "../../../shared/probes/lost.ts";
+import { manualRebootStep } from "../../../shared/rules/journals.ts";
+import { actWhenDrained } from "../../../shared/steps/drained.ts";
+import { nodeIfReachable } from "../../../shared/steps/restarted.ts";
+import { noteBefore, proveReturned } from "../../../shared/steps/service.ts";
+import { prefixed } from "../../../shared/steps/steps.ts";
+import { rebootThroughFirmware } from "../../../shared/steps/talos-role.ts";
+import { chooseSignal, type Sample } from "../../rules/drill/calibration.ts";
 
 const prefix = "calibrate: ";
 /** How long an operator has to begin the reboot. */

@@ -1,11 +1,11 @@
 import { counted, explain, forEachConcurrently, listed, RefusedError } from "#events";
-import type { Ports } from "../../define.ts";
-import type { DrillPlan, PlannedDrill } from "../../fleet/drills.ts";
-import { namedOnly } from "../../fragments/rollout-plan.ts";
-import { outletIds, requireOutlets } from "../../probes/mains.ts";
-import type { ForceOffWish } from "../../rules/drill.ts";
-import { concernsOf } from "../../rules/mains.ts";
-import { unlessPodsStay, whyNotForced } from "../rules/force-off.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import type { DrillPlan, PlannedDrill } from "../../../shared/fleet/drills.ts";
+import { outletIds, requireOutlets } from "../../../shared/probes/mains.ts";
+import type { ForceOffWish } from "../../../shared/rules/drill.ts";
+import { concernsOf } from "../../../shared/rules/mains.ts";
+import { namedOnly } from "../../../shared/steps/rollout-plan.ts";
+import { unlessPodsStay, whyNotForced } from "../../rules/drill/force-off.ts";
 import { readStorageNodes } from "./forced-cycle.ts";
 
 interface Wanted {

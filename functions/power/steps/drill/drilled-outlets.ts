@@ -1,11 +1,11 @@
 import { type Drill, type Step, TerminalError } from "#events";
-import type { Ports } from "../../define.ts";
-import { type Cut, cutMains } from "../../fragments/mains.ts";
-import { restoreMains } from "../../fragments/outlets.ts";
-import { halt, switchOff } from "../../fragments/switch-off.ts";
-import { startsByItself, untilBmcAnswers } from "../../fragments/switch-on.ts";
-import { bmcAnswers } from "../../probes/mains.ts";
-import { isCutByOutlets, type OutletIds, whyUnproven } from "../../rules/mains.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { bmcAnswers } from "../../../shared/probes/mains.ts";
+import { isCutByOutlets, type OutletIds, whyUnproven } from "../../../shared/rules/mains.ts";
+import { type Cut, cutMains } from "../../../shared/steps/mains.ts";
+import { restoreMains } from "../../../shared/steps/outlets.ts";
+import { halt, switchOff } from "../../../shared/steps/switch-off.ts";
+import { startsByItself, untilBmcAnswers } from "../../../shared/steps/switch-on.ts";
 
 /** What a drill has verified about a machine's outlets, or the error with which the drill ends once the machine is back in service. */
 export type Shown = Pick<Drill, "outlets" | "startsWithMains"> | TerminalError;

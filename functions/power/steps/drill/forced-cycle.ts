@@ -11,22 +11,22 @@ import {
   TerminalError,
   UnsupportedError,
 } from "#events";
-import type { Ports } from "../../define.ts";
-import { probeWhileOff, proveAlive } from "../../fragments/alive.ts";
-import { actWhenDrained, cannotReturn } from "../../fragments/drained.ts";
-import { forfeitLeadership } from "../../fragments/etcd.ts";
-import { cutMains } from "../../fragments/mains.ts";
-import { offUnlessUnproven } from "../../fragments/off.ts";
-import { forceOff } from "../../fragments/power.ts";
-import { noteBefore, proveReturned } from "../../fragments/service.ts";
-import { outageAttempts, prefixed } from "../../fragments/steps.ts";
-import { askIfSwitchedOff } from "../../fragments/switch-off.ts";
-import { switchOn } from "../../fragments/switch-on.ts";
-import { whatAnswersOn } from "../../probes/mains.ts";
-import type { ForceOffWish } from "../../rules/drill.ts";
-import { forcedPrefix, mayForceSteps } from "../../rules/journals.ts";
-import { isCutByOutlets, type OutletIds } from "../../rules/mains.ts";
-import { type StorageNodes, whyPodsForbid } from "../rules/force-off.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { whatAnswersOn } from "../../../shared/probes/mains.ts";
+import type { ForceOffWish } from "../../../shared/rules/drill.ts";
+import { forcedPrefix, mayForceSteps } from "../../../shared/rules/journals.ts";
+import { isCutByOutlets, type OutletIds } from "../../../shared/rules/mains.ts";
+import { probeWhileOff, proveAlive } from "../../../shared/steps/alive.ts";
+import { actWhenDrained, cannotReturn } from "../../../shared/steps/drained.ts";
+import { forfeitLeadership } from "../../../shared/steps/etcd.ts";
+import { cutMains } from "../../../shared/steps/mains.ts";
+import { offUnlessUnproven } from "../../../shared/steps/off.ts";
+import { forceOff } from "../../../shared/steps/power.ts";
+import { noteBefore, proveReturned } from "../../../shared/steps/service.ts";
+import { outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
+import { askIfSwitchedOff } from "../../../shared/steps/switch-off.ts";
+import { switchOn } from "../../../shared/steps/switch-on.ts";
+import { type StorageNodes, whyPodsForbid } from "../../rules/drill/force-off.ts";
 import { proveOutlets } from "./drilled-outlets.ts";
 
 /** The result of a forced power-off. After a failure, the machine may or may not have lost power. */

@@ -1,6 +1,6 @@
 import { type Cluster, hasEvictionCordon, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import { evictedNodeReturned, minuteMs, type RuntimeContext, resyncMs, type SiteController, stableId } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../../shared/define/define.ts";
 import { findEvictionProblems } from "./problems.ts";
 
 const retryMs = 5 * minuteMs;

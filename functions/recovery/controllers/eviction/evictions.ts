@@ -1,17 +1,17 @@
 import { hasEvictionCordon, isShuttingDown, type NodeView } from "#adapters/cluster/port.ts";
 import { type BaseContext, cached, createStorms, ignoreDeviceFailure, isBuiltinThat, isRecovery, minuteMs, personText } from "#events";
-import { isDownInBlackout } from "../blackout/records.ts";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { leaseTimers } from "../fleet/leases.ts";
-import { leftAlone, trustNow } from "../fleet/restrictions.ts";
-import { isOnTrial } from "../fleet/trials.ts";
-import { findCrowded } from "../recovery/crowded.ts";
-import { heldByNode, holdText } from "../rules/holds.ts";
-import { fleet, nextStorms, type StormLimits } from "../rules/storms.ts";
-import type { Evictions } from "./port.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { leaseTimers } from "../../../shared/fleet/leases.ts";
+import { leftAlone, trustNow } from "../../../shared/fleet/restrictions.ts";
+import { isOnTrial } from "../../../shared/fleet/trials.ts";
+import type { Evictions } from "../../../shared/ports/evictions.ts";
+import { isDownInBlackout } from "../../../shared/records/blackout.ts";
+import { heldByNode, holdText } from "../../../shared/rules/holds.ts";
+import { maintenanceMarks } from "../../../shared/rules/maintenance.ts";
+import { fleet, nextStorms, type StormLimits } from "../../../shared/rules/storms.ts";
+import { hasReachedLimit, maxPerDay } from "../../rules/eviction/limits.ts";
+import { findCrowded } from "../crowded.ts";
 import { evictionRecord } from "./records.ts";
-import { hasReachedLimit, maxPerDay } from "./rules/limits.ts";
 
 interface EvictionSources {
   readonly runtime: BaseContext;

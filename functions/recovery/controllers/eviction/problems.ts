@@ -1,7 +1,7 @@
 import { applyManifest, bucketCopy, groupByPlace, lightsout, minuteMs, type Problem, program, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { hasReachedLimit, maxPerDay } from "../../rules/eviction/limits.ts";
 import { evictionRecord } from "./records.ts";
-import { hasReachedLimit, maxPerDay } from "./rules/limits.ts";
 
 interface Findings {
   /** Whether any machine has `evictAfter`. */

@@ -1,5 +1,5 @@
 import { machineRecord } from "#events";
-import type { PastEviction } from "./rules/limits.ts";
+import type { PastEviction } from "../../rules/eviction/limits.ts";
 
 /** A machine's latest early evictions, oldest first. */
 export const evictionRecord = machineRecord<{ readonly machine: string; readonly evictions: readonly PastEviction[] }>(

@@ -1,11 +1,11 @@
 import { type Controller, defineTimers, minuteMs, nodeSilent, type Round, type RuntimeContext, resyncMs, stableId } from "#events";
-import type { Ports } from "../define.ts";
-import { type Lease, leaseTimers } from "../fleet/leases.ts";
-import { leastGraceMs } from "../recovery/grace.ts";
-import { lateMs } from "../recovery/rules/evidence.ts";
-import { lossTimers } from "../recovery/watched.ts";
-import { whyNotSilent } from "./life.ts";
-import { evictAfterMs } from "./rules/limits.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { type Lease, leaseTimers } from "../../../shared/fleet/leases.ts";
+import { lateMs } from "../../../shared/rules/recovery/evidence.ts";
+import { whyNotSilent } from "../../probes/signs-of-life.ts";
+import { evictAfterMs } from "../../rules/eviction/limits.ts";
+import { leastGraceMs } from "../grace.ts";
+import { lossTimers } from "../watched.ts";
 
 /** What is known of a machine since its lease became late. Times are on the monotonic clock. */
 interface Silence {

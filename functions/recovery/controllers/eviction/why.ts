@@ -2,8 +2,8 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Why } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
-import type { Ports } from "../define.ts";
-import { evictAfterMs } from "./rules/limits.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { evictAfterMs } from "../../rules/eviction/limits.ts";
 
 /** Describes for `lightsout why` when a machine's stateless pods would be evicted; `undefined` if the machine has no `evictAfter`. */
 export async function evictionOf(machine: Machine, node: NodeView | undefined, ports: Ports): Promise<Why["eviction"]> {

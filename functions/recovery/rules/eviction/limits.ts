@@ -2,7 +2,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { dayMs, milliseconds } from "#events";
-import { lateMs, renewalMs } from "../../recovery/rules/evidence.ts";
+import { lateMs, renewalMs } from "../../../shared/rules/recovery/evidence.ts";
 
 export interface PastEviction {
   /** Milliseconds since the epoch. */

@@ -1,13 +1,13 @@
 import { type BaselineView, baselineKinds } from "#adapters/operator/port.ts";
 import { type Clock, createLedger, type EventStore, listed, RefusedError } from "#events";
-import type { Baselines, Differences } from "./port.ts";
+import type { Baselines, Differences } from "../../../shared/ports/baselines.ts";
+import { createBaselineRecords } from "../../../shared/records/baseline.ts";
+import type { Baseline, Reading } from "../../../shared/rules/baseline/baseline.ts";
+import { accept, beforeChange, compare, isNewLoss, withIgnored } from "../../../shared/rules/baseline/compare.ts";
+import { withoutGpus } from "../../../shared/rules/baseline/gpus.ts";
+import { lossText, unreadText } from "../../../shared/rules/baseline/kinds.ts";
+import { baselineRows, notReady } from "../../../shared/rules/baseline/rows.ts";
 import { type BaselinePorts, readProvided } from "./read.ts";
-import { createBaselineRecords } from "./records.ts";
-import type { Baseline, Reading } from "./rules/baseline.ts";
-import { accept, beforeChange, compare, isNewLoss, withIgnored } from "./rules/compare.ts";
-import { withoutGpus } from "./rules/gpus.ts";
-import { lossText, unreadText } from "./rules/kinds.ts";
-import { baselineRows, notReady } from "./rules/rows.ts";
 
 /** Compares machines with their baselines on request, for runs and operators. */
 export function createBaselines({ clock, ports, store }: { clock: Clock; ports: BaselinePorts; store: EventStore }): Baselines {

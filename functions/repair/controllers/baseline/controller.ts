@@ -1,14 +1,14 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
 import { bucketCopy, type Clock, isSameJson, type Round, type RuntimeContext, type SiteController, type Stop, shareOf } from "#events";
-import type { Ports } from "../define.ts";
-import { watchNodeChanges } from "../fleet/node-changes.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { watchNodeChanges } from "../../../shared/fleet/node-changes.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { baselineRecord, createBaselineRecords } from "../../../shared/records/baseline.ts";
+import type { Baseline } from "../../../shared/rules/baseline/baseline.ts";
+import { compare } from "../../../shared/rules/baseline/compare.ts";
 import { findBaselineProblems } from "./problems.ts";
 import { type ReadStorage, readProvided } from "./read.ts";
-import { baselineRecord, createBaselineRecords } from "./records.ts";
-import type { Baseline } from "./rules/baseline.ts";
-import { compare } from "./rules/compare.ts";
 
 /** How often every machine is compared. */
 const periodMs = 5 * 60_000;

@@ -1,11 +1,11 @@
 import { bucketCopy, commonParts, groupByPlace, lightsout, listed, type PartKind, type Problem, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { baselineRecord } from "./records.ts";
-import type { Expected } from "./rules/baseline.ts";
-import { lossText, unreadText } from "./rules/kinds.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
+import { type MachineFacts, shouldServe } from "../../../shared/fleet/status.ts";
+import { baselineRecord } from "../../../shared/records/baseline.ts";
+import type { Expected } from "../../../shared/rules/baseline/baseline.ts";
+import { lossText, unreadText } from "../../../shared/rules/baseline/kinds.ts";
 
 const unreadAfterMs = 30 * 60_000;
 const maxDescribed = 5;

@@ -4,11 +4,11 @@ import { type BaselineKind, baselineKinds } from "#adapters/operator/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
 import { cut, explain, ignoreDeviceFailure, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
-import { runsOtherOs } from "../probes/talos-health.ts";
-import { otherAddresses } from "../rules/addresses.ts";
-import type { Baseline, CardReading, Item, Reading, Unread } from "./rules/baseline.ts";
-import { areCardsInDoubt, gpuItem, gpuSetup } from "./rules/gpus.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { runsOtherOs } from "../../../shared/probes/talos-health.ts";
+import { otherAddresses } from "../../../shared/rules/addresses.ts";
+import type { Baseline, CardReading, Item, Reading, Unread } from "../../../shared/rules/baseline/baseline.ts";
+import { areCardsInDoubt, gpuItem, gpuSetup } from "../../../shared/rules/baseline/gpus.ts";
 
 export type BaselinePorts = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
 

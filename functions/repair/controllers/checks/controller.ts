@@ -1,15 +1,15 @@
 import type { Check } from "#adapters/checks/port.ts";
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import { activeSettings, bucketCopy, isSameJson, type Problem, type RuntimeContext, type SiteController, settingsOf } from "#events";
-import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
-import type { Ports } from "../define.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { dueAt } from "../rules/checks.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
+import { type MachineFacts, shouldServe } from "../../../shared/fleet/status.ts";
+import { checksRecord, type MachineChecks } from "../../../shared/records/checks.ts";
+import { dueAt } from "../../../shared/rules/checks.ts";
+import { maintenanceMarks } from "../../../shared/rules/maintenance.ts";
 import { isWorkload, nextDue, pollCheck, startCheck, stopCheck } from "./idle.ts";
 import { checkProblems } from "./problems.ts";
-import { checksRecord, type MachineChecks } from "./records.ts";
 
 /** The shortest time between two passes over all machines. */
 const passMs = 5 * 60_000;

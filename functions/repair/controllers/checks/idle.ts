@@ -1,8 +1,8 @@
 import { type Check, type ClusterChecks, isJobCheck } from "#adapters/checks/port.ts";
 import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
 import { milliseconds } from "#events";
-import { whyNotCreated } from "../rules/checks.ts";
-import { type MachineChecks, type RunningCheck, verdictOf, withResult } from "./records.ts";
+import { type MachineChecks, type RunningCheck, verdictOf, withResult } from "../../../shared/records/checks.ts";
+import { whyNotCreated } from "../../../shared/rules/checks.ts";
 
 /** A check that has not passed is repeated sooner, so that its problem ends soon after a fix. */
 const retryMs = 3_600_000;

@@ -1,5 +1,5 @@
 import { lightsout, listed, type Problem } from "#events";
-import type { MachineChecks } from "./records.ts";
+import type { MachineChecks } from "../../../shared/records/checks.ts";
 
 /** One problem for each check that has failed, and one for each that has no result. */
 export function checkProblems(records: readonly MachineChecks[]): Problem[] {

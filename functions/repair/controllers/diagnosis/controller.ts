@@ -13,17 +13,17 @@ import {
   storeChanges,
   watchAll,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { waitsForPerson } from "../fleet/fleet.ts";
-import { nodeChanges, watchNodeChanges } from "../fleet/node-changes.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { waitsForPerson } from "../../../shared/fleet/fleet.ts";
+import { nodeChanges, watchNodeChanges } from "../../../shared/fleet/node-changes.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
+import { type MachineFacts, shouldServe, symptomsOf } from "../../../shared/fleet/status.ts";
+import { healthRecord } from "../../../shared/records/diagnosis.ts";
+import { isDown } from "../../../shared/rules/diagnosis/facts.ts";
+import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "../../../shared/rules/diagnosis/history.ts";
 import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
-import { healthRecord } from "./records.ts";
-import { isDown } from "./rules/diagnosis-facts.ts";
-import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
 
 /** The pause between two checks of the fleet: after a Node has changed, while a machine is not serving, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };

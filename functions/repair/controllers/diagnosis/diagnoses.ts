@@ -1,16 +1,16 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
 import { bucketCopy, createPause, type RuntimeContext } from "#events";
-import type { Ports } from "../define.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { type MachineFacts, statusOf, symptomsOf } from "../fleet/status.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
+import { type MachineFacts, statusOf, symptomsOf } from "../../../shared/fleet/status.ts";
+import type { Diagnoses } from "../../../shared/ports/diagnoses.ts";
+import { healthRecord } from "../../../shared/records/diagnosis.ts";
+import { diagnose } from "../../../shared/rules/diagnosis/diagnosis.ts";
+import { lackOfGpus } from "../../../shared/rules/diagnosis/facts.ts";
+import { withService } from "../../../shared/rules/diagnosis/history.ts";
 import { examineOs } from "./examine.ts";
-import type { Diagnoses } from "./port.ts";
-import { healthRecord } from "./records.ts";
-import { diagnose } from "./rules/diagnosis.ts";
-import { lackOfGpus } from "./rules/diagnosis-facts.ts";
-import { withService } from "./rules/diagnosis-history.ts";
 
 export interface DiagnosisSources {
   readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "site" | "specs">;

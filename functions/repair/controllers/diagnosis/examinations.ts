@@ -9,16 +9,16 @@ import {
   onDeviceFailure,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
-import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
-import { otherAddresses } from "../rules/addresses.ts";
-import { isStarted, isTalosSick } from "../rules/talos-health.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { type MachineFacts, symptomsOf } from "../../../shared/fleet/status.ts";
+import { readTalosHealth, runsOtherOs } from "../../../shared/probes/talos-health.ts";
+import { otherAddresses } from "../../../shared/rules/addresses.ts";
+import { lackOfGpus, type OsReading } from "../../../shared/rules/diagnosis/facts.ts";
+import { isChronic, losesLink, withBoot } from "../../../shared/rules/diagnosis/history.ts";
+import { isStarted, isTalosSick } from "../../../shared/rules/talos-health.ts";
 import { examineBmc, examineOs } from "./examine.ts";
 import { readLinkLog } from "./link-log.ts";
 import type { Notes } from "./notes.ts";
-import { lackOfGpus, type OsReading } from "./rules/diagnosis-facts.ts";
-import { isChronic, losesLink, withBoot } from "./rules/diagnosis-history.ts";
 
 /**
  * The pace of each queue: how long a machine must be down before it is queried (`afterMs`), how often it is queried from then on

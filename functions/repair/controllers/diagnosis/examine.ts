@@ -3,11 +3,11 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import { compareIdentity, type Hardware, ifAnswered, messageOf } from "#events";
-import type { Ports } from "../define.ts";
-import { readTalosHealth } from "../probes/talos-health.ts";
-import { otherAddresses } from "../rules/addresses.ts";
-import { isTalosSick, misconfigurationOf } from "../rules/talos-health.ts";
-import type { BmcReading, OsReading } from "./rules/diagnosis-facts.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { readTalosHealth } from "../../../shared/probes/talos-health.ts";
+import { otherAddresses } from "../../../shared/rules/addresses.ts";
+import type { BmcReading, OsReading } from "../../../shared/rules/diagnosis/facts.ts";
+import { isTalosSick, misconfigurationOf } from "../../../shared/rules/talos-health.ts";
 
 // The queries for a machine that is not serving. They never change the machine, and a source that does not respond is left out.
 

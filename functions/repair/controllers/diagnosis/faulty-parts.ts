@@ -15,8 +15,8 @@ import {
   type RuntimeContext,
   type TrackedFault,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { partFaultText } from "./rules/diagnosis-evidence.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { partFaultText } from "../../../shared/rules/diagnosis/evidence.ts";
 
 interface MachineFault extends Fault {
   readonly machine: string;

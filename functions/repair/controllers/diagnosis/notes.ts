@@ -9,10 +9,10 @@ import {
   readJournal,
   uuidByteOrders,
 } from "#events";
-import type { MachineFacts } from "../fleet/status.ts";
-import { healthRecord } from "./records.ts";
-import type { HealthRecord } from "./rules/diagnosis-facts.ts";
-import { isWorthKeeping } from "./rules/diagnosis-history.ts";
+import type { MachineFacts } from "../../../shared/fleet/status.ts";
+import { healthRecord } from "../../../shared/records/diagnosis.ts";
+import type { HealthRecord } from "../../../shared/rules/diagnosis/facts.ts";
+import { isWorthKeeping } from "../../../shared/rules/diagnosis/history.ts";
 
 export type Change = (record: HealthRecord) => HealthRecord;
 

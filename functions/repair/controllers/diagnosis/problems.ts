@@ -1,10 +1,10 @@
 import { causeText, type DiagnosisCode } from "#adapters/operator/port.ts";
 import { type Advice, type DiagnosedMachine, fenceCommand, lightsout, program } from "#events";
-import { isRecovering, type MachineFacts, symptomsOf } from "../fleet/status.ts";
-import { attemptsFor } from "../repair/rules/repair.ts";
+import { isRecovering, type MachineFacts, symptomsOf } from "../../../shared/fleet/status.ts";
+import { awaitsInstall, isBeyondRecovery } from "../../../shared/rules/diagnosis/diagnosis.ts";
+import { offersFence } from "../../../shared/rules/diagnosis/fence-advice.ts";
+import { attemptsFor } from "../../../shared/rules/repair.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
-import { awaitsInstall, isBeyondRecovery } from "./rules/diagnosis.ts";
-import { offersFence } from "./rules/fence-advice.ts";
 
 /**
  * A machine that has not served for this long is put on the attention list, even if a run is working on it. The list is up to three minutes

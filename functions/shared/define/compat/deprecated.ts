@@ -31,10 +31,10 @@ import {
   startPolling,
   type Worker,
 } from "#events";
-import type { ChildRuns } from "../fleet/child-runs.ts";
-import type { Drills } from "../fleet/drills.ts";
-import type { MachineRestrictions } from "../fleet/restrictions.ts";
-import { spareCapacity } from "../scaling/rules/placement.ts";
+import type { ChildRuns } from "../../fleet/child-runs.ts";
+import type { Drills } from "../../fleet/drills.ts";
+import type { MachineRestrictions } from "../../fleet/restrictions.ts";
+import { spareCapacity } from "../../rules/scheduling/placement.ts";
 import type { ExtendedPorts } from "./public-ports.ts";
 
 /** @deprecated Use `CloudEvent`. */

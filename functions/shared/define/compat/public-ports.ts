@@ -7,12 +7,12 @@ import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import type { Os, Talos, TalosMachines } from "#adapters/os/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import type { ChildRuns } from "../fleet/child-runs.ts";
-import type { Drills } from "../fleet/drills.ts";
-import type { Fences } from "../fleet/fences.ts";
-import type { History } from "../fleet/history.ts";
-import type { MachineRestrictions } from "../fleet/restrictions.ts";
-import type { Shed } from "../fleet/shed.ts";
+import type { ChildRuns } from "../../fleet/child-runs.ts";
+import type { Drills } from "../../fleet/drills.ts";
+import type { Fences } from "../../fleet/fences.ts";
+import type { History } from "../../fleet/history.ts";
+import type { MachineRestrictions } from "../../fleet/restrictions.ts";
+import type { Shed } from "../../fleet/shed.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 

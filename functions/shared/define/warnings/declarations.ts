@@ -9,7 +9,7 @@ import {
   shadowsBuiltin,
   siteLocationOf,
 } from "#events";
-import { isRunbookId, runbookDescriptions } from "../titles/descriptions.ts";
+import { isRunbookId, runbookDescriptions } from "../../titles/descriptions.ts";
 import { callback, isEvent, located, type Mistake, mistakesInCall, options, type Shape } from "./shapes.ts";
 import { eventSignatures } from "./signatures.ts";
 

@@ -12,7 +12,7 @@ import {
   stuckStage,
   systemService,
   talosWaits,
-} from "./diagnosis-of-machine.ts";
+} from "./of-machine.ts";
 import {
   brokenDisk,
   brokenHardware,
@@ -29,9 +29,9 @@ import {
   pressure,
   runtimeDown,
   tainted,
-} from "./diagnosis-of-node.ts";
-import { abandonedJoin, misconfigured, sickEtcd, unfinishedBoot, wrongClock } from "./diagnosis-of-talos.ts";
-import type { Rule } from "./diagnosis-rule.ts";
+} from "./of-node.ts";
+import { abandonedJoin, misconfigured, sickEtcd, unfinishedBoot, wrongClock } from "./of-talos.ts";
+import type { Rule } from "./rule.ts";
 
 /** The rules in order of precedence, from root causes to mere symptoms. The first rule that matches gives the diagnosis. */
 export const causes: readonly Rule[] = [

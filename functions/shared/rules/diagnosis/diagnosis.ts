@@ -1,14 +1,14 @@
 import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
 import { type Action, commandText, lightsout } from "#events";
-import { attemptsFor } from "../../repair/rules/repair.ts";
-import { causes } from "./diagnosis-causes.ts";
-import { allEvidence, noted } from "./diagnosis-evidence.ts";
-import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
-import { isChronic, signsSince } from "./diagnosis-history.ts";
-import type { Rule, RuleMatch } from "./diagnosis-rule.ts";
-import { isLongDown } from "./diagnosis-signs.ts";
+import { attemptsFor } from "../repair.ts";
+import { causes } from "./causes.ts";
+import { allEvidence, noted } from "./evidence.ts";
+import { causeOf, isDown, type Symptoms } from "./facts.ts";
 import { withFence } from "./fence-advice.ts";
+import { isChronic, signsSince } from "./history.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
+import type { Rule, RuleMatch } from "./rule.ts";
+import { isLongDown } from "./signs.ts";
 
 /** A diagnosis becomes `lasting` when the machine has not served for this long. The time starts again with each boot and each new sign. */
 const lastingMs = 5 * 60_000;

@@ -3,8 +3,8 @@ import type { Clue } from "#adapters/operator/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
 import { wrongDateText } from "#adapters/os/port.ts";
 import { cut, harmless, type PartFault } from "#events";
-import { bootErrorText, serviceText } from "../../rules/talos-health.ts";
-import { lackOfGpus, problemsOf, type Symptoms } from "./diagnosis-facts.ts";
+import { bootErrorText, serviceText } from "../talos-health.ts";
+import { lackOfGpus, problemsOf, type Symptoms } from "./facts.ts";
 
 // Turns observations into the evidence of a diagnosis. No text contains a duration, so that a text changes only when the facts do.
 

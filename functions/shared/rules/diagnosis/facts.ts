@@ -4,10 +4,10 @@ import type { MachineStatus } from "#adapters/operator/port.ts";
 import type { TalosPresence } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartFault } from "#events";
-import type { Baseline } from "../../baseline/rules/baseline.ts";
-import { firstBaseline, learnedGpus, type StoredGpuCount } from "../../baseline/rules/gpus.ts";
-import type { RepairRecord } from "../../repair/rules/repair.ts";
-import { isStarted, isTalosSick, type Misconfiguration, type TalosHealth } from "../../rules/talos-health.ts";
+import type { Baseline } from "../baseline/baseline.ts";
+import { firstBaseline, learnedGpus, type StoredGpuCount } from "../baseline/gpus.ts";
+import type { RepairRecord } from "../repair.ts";
+import { isStarted, isTalosSick, type Misconfiguration, type TalosHealth } from "../talos-health.ts";
 
 // The facts that a diagnosis is based on. Times are milliseconds since the epoch.
 

@@ -1,8 +1,8 @@
 // When to offer `power off --fence`: pods cannot terminate on the machine, and no restart helps.
 import type { Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
 import { commandText, fenceCommand } from "#events";
-import { cannotBeCut } from "../../rules/ways.ts";
-import type { Symptoms } from "./diagnosis-facts.ts";
+import { cannotBeCut } from "../ways.ts";
+import type { Symptoms } from "./facts.ts";
 
 type Finding = Pick<Diagnosis, "code" | "lasting" | "next" | "podsCanEnd" | "remedy"> & { readonly subject?: string | undefined };
 

@@ -1,6 +1,6 @@
 import { minuteMs } from "#events";
-import { isTalosSick } from "../../rules/talos-health.ts";
-import { causeOf, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble, talosSign } from "./diagnosis-facts.ts";
+import { isTalosSick } from "../talos-health.ts";
+import { causeOf, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble, talosSign } from "./facts.ts";
 
 /** A trouble ends when the machine has served for this long. */
 const settledMs = 30 * minuteMs;

@@ -1,21 +1,10 @@
 import { shellWord } from "#events";
-import { hasCrashed } from "../../rules/talos-health.ts";
-import { noted, ofBoot, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
-import { lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
-import { flapsWithoutRestarts, repeated } from "./diagnosis-history.ts";
-import { hands, ofTimes, type Rule, reboot, restart, talosctl } from "./diagnosis-rule.ts";
-import {
-  answers,
-  conditionOf,
-  diskConditions,
-  isFlapping,
-  isLongDown,
-  isReady,
-  longOutageMs,
-  reports,
-  says,
-  serviceOf,
-} from "./diagnosis-signs.ts";
+import { hasCrashed } from "../talos-health.ts";
+import { noted, ofBoot, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./evidence.ts";
+import { lackOfGpus, type Symptoms } from "./facts.ts";
+import { flapsWithoutRestarts, repeated } from "./history.ts";
+import { hands, ofTimes, type Rule, reboot, restart, talosctl } from "./rule.ts";
+import { answers, conditionOf, diskConditions, isFlapping, isLongDown, isReady, longOutageMs, reports, says, serviceOf } from "./signs.ts";
 
 // The rules for causes in a machine's hardware, identity and Talos. Their order is set by `causes` in diagnosis-causes.ts.
 

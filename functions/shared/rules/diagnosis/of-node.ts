@@ -1,9 +1,9 @@
 import type { Remedy } from "#adapters/operator/port.ts";
-import { noted, ofCondition, ofGpus, ofReadiness, ofService } from "./diagnosis-evidence.ts";
-import { lackOfGpus, problemsOf, type Symptoms, startupTaint } from "./diagnosis-facts.ts";
-import { losesLink } from "./diagnosis-history.ts";
-import { hands, ofTimes, podsOf, type Rule, type RuleMatch, reboot, restart } from "./diagnosis-rule.ts";
-import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
+import { noted, ofCondition, ofGpus, ofReadiness, ofService } from "./evidence.ts";
+import { lackOfGpus, problemsOf, type Symptoms, startupTaint } from "./facts.ts";
+import { losesLink } from "./history.ts";
+import { hands, ofTimes, podsOf, type Rule, type RuleMatch, reboot, restart } from "./rule.ts";
+import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./signs.ts";
 
 // The rules for causes that a machine's Node and kubelet show. Their order is set by `causes` in diagnosis-causes.ts.
 

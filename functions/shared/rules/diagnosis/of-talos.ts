@@ -1,10 +1,10 @@
 import type { Clue } from "#adapters/operator/port.ts";
 import { wrongDateRemedy } from "#adapters/os/port.ts";
-import { correctionAdvice, isJoinTimeout, isStarted } from "../../rules/talos-health.ts";
-import { noted, ofBoot, ofCertificate, ofService, ofTalos } from "./diagnosis-evidence.ts";
-import { type ConfigChange, isRetryingBoot, type Symptoms } from "./diagnosis-facts.ts";
-import { hands, type Rule, reboot, talosctl } from "./diagnosis-rule.ts";
-import { isReady, reports, serviceOf } from "./diagnosis-signs.ts";
+import { correctionAdvice, isJoinTimeout, isStarted } from "../talos-health.ts";
+import { noted, ofBoot, ofCertificate, ofService, ofTalos } from "./evidence.ts";
+import { type ConfigChange, isRetryingBoot, type Symptoms } from "./facts.ts";
+import { hands, type Rule, reboot, talosctl } from "./rule.ts";
+import { isReady, reports, serviceOf } from "./signs.ts";
 
 // The rules for causes that only Talos shows. Their order is set by `causes` in diagnosis-causes.ts.
 

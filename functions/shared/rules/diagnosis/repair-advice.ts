@@ -1,5 +1,5 @@
 import type { Clue, NextStep } from "#adapters/operator/port.ts";
-import { type Attempt, attemptsText, decideRepair, levelText, type RepairFacts } from "../../repair/rules/repair.ts";
+import { type Attempt, attemptsText, decideRepair, levelText, type RepairFacts } from "../repair.ts";
 
 /** The repair attempts, as evidence. */
 export const cluesOfRepair = (attempts: readonly Attempt[]): Clue[] =>

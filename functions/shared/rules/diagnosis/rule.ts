@@ -1,8 +1,8 @@
 import type { Clue, Diagnosis, Remedy } from "#adapters/operator/port.ts";
 import { shellWord } from "#events";
-import { noted } from "./diagnosis-evidence.ts";
-import type { Symptoms } from "./diagnosis-facts.ts";
-import { repeated } from "./diagnosis-history.ts";
+import { noted } from "./evidence.ts";
+import type { Symptoms } from "./facts.ts";
+import { repeated } from "./history.ts";
 
 // The types and helpers from which the diagnosis rules build their results.
 

@@ -1,6 +1,6 @@
-import { kubeletSays } from "./diagnosis-evidence.ts";
-import { problemsOf, type Symptoms } from "./diagnosis-facts.ts";
-import { flaps } from "./diagnosis-history.ts";
+import { kubeletSays } from "./evidence.ts";
+import { problemsOf, type Symptoms } from "./facts.ts";
+import { flaps } from "./history.ts";
 
 // The predicates with which the diagnosis rules test a machine's symptoms.
 

@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { counted, faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
-import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
-import type { Policy } from "../../rules/policy.ts";
+import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../ladder.ts";
+import type { Policy } from "../policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
 

@@ -1,6 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type GpuFault, type MachineGpus, openFaults } from "#events";
-import { fleet, maxLost, type StormLimits } from "../../rules/storms.ts";
+import { fleet, maxLost, type StormLimits } from "../storms.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
 
 /** A GPU fault or a reboot request, with the fields that the check for a mass failure needs. */

@@ -1,7 +1,7 @@
 // The preconditions for treating a silent machine as lost, which are checked before any guard. A recovery applies them to fresh readings,
 // and readiness to stored readings.
 import type { Activity } from "#adapters/power/port.ts";
-import type { ReasonKey } from "../../readiness/rules/reasons.ts";
+import type { ReasonKey } from "../readiness-reasons.ts";
 
 /** A precondition of a recovery that does not hold. */
 export interface Hindrance {

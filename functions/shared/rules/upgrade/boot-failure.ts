@@ -1,6 +1,6 @@
-import { plainLine } from "../../crashes/rules/lines.ts";
-import { findTellingLine, isFatal } from "../../crashes/rules/telling-line.ts";
-import { hideArgumentValues } from "../../rules/talos-health.ts";
+import { plainLine } from "../crashes/lines.ts";
+import { findTellingLine, isFatal } from "../crashes/telling-line.ts";
+import { hideArgumentValues } from "../talos-health.ts";
 
 const ofTalos = /^ *user: +\w+: \[[^\]]*\]: \[talos\] (.*)/;
 const serviceEvent = /^service\[([\w.-]+)\]\(\w+\): (.*)/;

@@ -1,5 +1,5 @@
 import { configApplyRequested, type EventDefinition, firmwareUpdateRequested, listed, upgradeRequested } from "#events";
-import type { MaxUnavailable, Policy } from "../../rules/policy.ts";
+import type { MaxUnavailable, Policy } from "../policy.ts";
 import type { Placed } from "./waves.ts";
 
 /** One machine that a rollout will change. */

@@ -13,15 +13,15 @@ import {
   switchedOffBy,
   withRest,
 } from "#events";
-import type { Ports } from "../define.ts";
-import { nodeChanges } from "../fleet/node-changes.ts";
-import { nodesSeen } from "../fleet/nodes-seen.ts";
-import { readFacts } from "../fleet/read-facts.ts";
-import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { bootTimeout } from "../probes/lost.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import { nodeChanges } from "../../../shared/fleet/node-changes.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
+import { type MachineFacts, shouldServe } from "../../../shared/fleet/status.ts";
+import { bootTimeout } from "../../../shared/probes/lost.ts";
+import { blackoutRecord } from "../../../shared/records/blackout.ts";
+import { type Blackout, isInBlackout, nextBlackout, seemsDark, type Witness } from "../../../shared/rules/blackout.ts";
 import { blackoutProblem } from "./problems.ts";
-import { blackoutRecord } from "./records.ts";
-import { type Blackout, isInBlackout, nextBlackout, seemsDark, type Witness } from "./rules/blackout.ts";
 
 const everyMs = 10_000;
 

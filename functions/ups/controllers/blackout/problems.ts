@@ -9,11 +9,11 @@ import {
   plural,
   type RuntimeContext,
 } from "#events";
-import type { Ports } from "../define.ts";
-import type { MachineFacts } from "../fleet/status.ts";
-import { feedsOf, upsSeen } from "../fleet/supplies.ts";
-import { coldStartObstacle } from "../ups/rules/battery.ts";
-import { type Blackout, readsOff } from "./rules/blackout.ts";
+import type { Ports } from "../../../shared/define/define.ts";
+import type { MachineFacts } from "../../../shared/fleet/status.ts";
+import { feedsOf, upsSeen } from "../../../shared/fleet/supplies.ts";
+import { type Blackout, readsOff } from "../../../shared/rules/blackout.ts";
+import { coldStartObstacle } from "../../../shared/rules/ups/battery.ts";
 
 const namesOf = (some: readonly MachineFacts[]): string[] => some.map(({ machine }) => machine.name);
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { earlyEviction } from "#adapters/cluster/port.ts";
-import { whyPodStays } from "#functions/eviction/rules/pods.ts";
+import { whyPodStays } from "#functions/recovery/rules/eviction/pods.ts";
 import { createRack, until } from "./rack.ts";
 
 test("a pod is stateless only if its volumes and all its owners say so", async () => {

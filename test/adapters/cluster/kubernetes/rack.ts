@@ -1,7 +1,7 @@
 import { onTestFinished, vi } from "vitest";
 import { createKubernetesCluster, type KubernetesOptions } from "#adapters/cluster/kubernetes/mod.ts";
 import type { ActVerb } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";

@@ -8,7 +8,7 @@ import { GetResponseSchema } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { VersionResponseSchema } from "#adapters/os/talos/gen/machine_pb.ts";
 import { createTalos } from "#adapters/os/talos/mod.ts";
 import { type ActVerb, DeviceError, effectOf, systemClock, UnsupportedError } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { authority, collect, rejection } from "./rig.ts";
 
 interface Reply {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { createMemoryStore, systemClock } from "#events";
-import { createGpus } from "#functions/gpus/gpus.ts";
+import { createGpus } from "#functions/gpus/controllers/gpus.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createRig } from "./rig.ts";
 

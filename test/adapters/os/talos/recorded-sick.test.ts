@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import { DataSchema } from "#adapters/os/talos/gen/common_pb.ts";
 import { ListResponseSchema } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { ServiceListResponseSchema } from "#adapters/os/talos/gen/machine_pb.ts";
-import { isJoinTimeout } from "#functions/rules/talos-health.ts";
+import { isJoinTimeout } from "#functions/shared/rules/talos-health.ts";
 import { callOf, callsNamed, callsOf, replay } from "./recordings.ts";
 import { verdict } from "./rig.ts";
 

@@ -1,7 +1,7 @@
 import { onTestFinished, vi } from "vitest";
 import { createTalos, type TalosOptions } from "#adapters/os/talos/mod.ts";
 import { type ActVerb, DeviceError, type Permit, UnsupportedError } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createTalosApi } from "#test/lab/talos-api.ts";

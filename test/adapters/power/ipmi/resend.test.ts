@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { pauseAfterRefusal } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import type { Host } from "#test/lab/host.ts";
 import { isInSession, type Pass } from "./relay.ts";
 import { controls, failure, type Rig, rigsPerTest, settled } from "./rig.ts";

@@ -4,7 +4,7 @@ import { createIpmiPower, type IpmiPowerOptions } from "#adapters/power/ipmi/pow
 import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { type ActVerb, type Clock, DeviceError, type Permit } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";

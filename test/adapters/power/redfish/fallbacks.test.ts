@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasMoved } from "#functions/recovery/rules/evidence.ts";
+import { hasMoved } from "#functions/shared/rules/recovery/evidence.ts";
 import { problem } from "#test/lab/redfish-replay.ts";
 import { listing, logsOf, ref, sample } from "#test/lab/redfish-samples.ts";
 import { permitTo, replayed } from "./replayed.ts";

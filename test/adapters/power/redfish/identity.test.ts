@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { whyLapsed } from "#functions/rules/drill.ts";
-import { judgeIdentity, vouchedSerials } from "#functions/rules/identity.ts";
+import { whyLapsed } from "#functions/shared/rules/drill.ts";
+import { judgeIdentity, vouchedSerials } from "#functions/shared/rules/identity.ts";
 import { problem } from "#test/lab/redfish-replay.ts";
 import { listing, ref, sample, samples, sampleUuid, systemAt } from "#test/lab/redfish-samples.ts";
 import { permitTo, replayed } from "./replayed.ts";

@@ -3,7 +3,7 @@ import { createRedfishPower } from "#adapters/power/redfish/power.ts";
 import type { RedfishOptions } from "#adapters/power/redfish/session.ts";
 import type { ActVerb } from "#events";
 import { systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import type { Recording } from "#test/lab/redfish-replay.ts";
 import { replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
 

@@ -1,7 +1,7 @@
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";
 import type { RedfishOptions } from "#adapters/power/redfish/session.ts";
 import { type ActVerb, type Clock, DeviceError, type Permit } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
+import { mintPermit } from "#events/runs/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
 import { createRedfishBmc, type RedfishBmc } from "#test/lab/redfish-bmc.ts";

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError } from "#events";
-import configRollout from "#functions/config-rollout.ts";
-import driftCheck from "#functions/drift-check.ts";
-import rebuild from "#functions/rebuild.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import rebuild from "#functions/install/rebuild.ts";
 import { lineOf } from "#functions/testing/configs.ts";
-import upgrade from "#functions/upgrade.ts";
-import { endOf } from "../clusters.ts";
-import { startSite } from "../control-plane/site.ts";
-import { only } from "../controllers.ts";
+import configRollout from "#functions/upgrade/config-rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { endOf } from "../../clusters.ts";
+import { startSite } from "../../control-plane/site.ts";
+import { only } from "../../controllers.ts";
 
 /** A site whose worker `w-01` follows. */
 async function start(controllers: readonly string[] = [], facts: object = {}) {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { servingRequested } from "#events";
-import { controlPlanes } from "../clusters.ts";
-import { pi, startFed } from "../mains-site.ts";
-import { alike, minutes, type Site, startAsleep, startSite } from "../scaling/site.ts";
+import { controlPlanes } from "../../clusters.ts";
+import { pi, startFed } from "../../power/outlets/mains-site.ts";
+import { alike, minutes, type Site, startAsleep, startSite } from "../../scaling/site.ts";
 import { approve, expectRemoved, outcome, question, request, sent } from "./site.ts";
 
 const reminder = (machine: string) => `${machine} was removed from the cluster, and is still in the inventory`;

@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import remove from "#functions/remove.ts";
+import remove from "#functions/install/remove.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
-import { controlPlanes } from "../clusters.ts";
-import { losing, type Story, tellInstalled } from "../install/everywhere-install.ts";
+import { controlPlanes } from "../../clusters.ts";
+import { losing, type Story, tellInstalled } from "../everywhere-install.ts";
 
 const removal = (machine: string, wipe: boolean, more: Partial<Story> = {}): Story => ({
   spec: remove,

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { planEvent } from "#events";
-import powerOn from "#functions/power-on.ts";
-import { previewRemoval } from "#functions/previews/removal.ts";
-import remove from "#functions/remove.ts";
+import remove from "#functions/install/remove.ts";
+import powerOn from "#functions/power/power-on.ts";
+import { previewRemoval } from "#functions/shared/previews/removal.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { breakSystem, cluster, controlPlanes, wasUntouched } from "../clusters.ts";
-import { type Rig, shows, startRig } from "../rig.ts";
+import { breakSystem, cluster, controlPlanes, wasUntouched } from "../../clusters.ts";
+import { type Rig, shows, startRig } from "../../rig.ts";
 import { approve, expectRemoved, lastReplica, outcome, question, request, sent } from "./site.ts";
 
 const start = (worker: Partial<FakeMachineOptions> = {}) => cluster({ functions: [remove, powerOn], worker });

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import type { RemovalEffect } from "#adapters/storage/port.ts";
-import type { Rig } from "../rig.ts";
+import type { Rig } from "../../rig.ts";
 
 export const lastReplica: RemovalEffect = { what: "It has the last replica of db", atRisk: ["db"], fix: "Evict its replicas" };
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { startSite } from "../control-plane/site.ts";
-import { only } from "../controllers.ts";
-import { operatorOf } from "../scaling/operator.ts";
+import { startSite } from "../../control-plane/site.ts";
+import { only } from "../../controllers.ts";
+import { operatorOf } from "../../scaling/operator.ts";
 
 const start = () => startSite({ planes: 0, adapt: only(["recovery", "cordons", "attention"]) });
 

@@ -1,13 +1,13 @@
 import { describe, expect, test, vi } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { DeviceError } from "#events";
-import { createLedger } from "#events/ledger.ts";
-import powerCycle from "#functions/power-cycle.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
-import { endOf } from "../clusters.ts";
-import { notTheSameLookAgain } from "../everywhere.ts";
-import { machine, nothing, startSite } from "../repair/site.ts";
-import { guardsOf, startRig, untouched } from "../rig.ts";
+import { endOf } from "../../clusters.ts";
+import { notTheSameLookAgain } from "../../everywhere.ts";
+import { machine, nothing, startSite } from "../../repair/site.ts";
+import { guardsOf, startRig, untouched } from "../../rig.ts";
 
 const functions = await loadFunctions(undefined);
 const hardCycle = `lightsout power cycle ${machine} --hard`;

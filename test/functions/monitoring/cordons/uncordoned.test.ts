@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { startSite } from "../control-plane/site.ts";
-import { only } from "../controllers.ts";
+import { startSite } from "../../control-plane/site.ts";
+import { only } from "../../controllers.ts";
 
 const start = () => startSite({ planes: 0, adapt: only(["recovery", "attention"]) });
 

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { crashLine } from "#adapters/cli/commands/crash-text.ts";
 import { DeviceError } from "#events";
-import { maxCrashes, readCrashes, removeExpiredCrashes, saveFindings } from "#functions/crashes/records.ts";
+import { maxCrashes, readCrashes, removeExpiredCrashes, saveFindings } from "#functions/monitoring/crashes/records.ts";
 import { createConsoles } from "#functions/operator/console.ts";
-import { readOutageLog } from "#functions/outages/records.ts";
-import { only, startControllers } from "../controllers.ts";
-import { startRig } from "../rig.ts";
+import { readOutageLog } from "#functions/shared/records/outages.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig } from "../../rig.ts";
 
 const minutes = 60_000;
 const panic = "Kernel panic - not syncing: Fatal machine check";

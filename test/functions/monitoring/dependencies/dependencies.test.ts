@@ -4,11 +4,11 @@ import { createResolver } from "#adapters/dns/resolver.ts";
 import { virtualAddressesOf } from "#adapters/machineconfig/own-values.ts";
 import { parseConfig } from "#config/load.ts";
 import { endpointsOf } from "#config/wire/endpoints.ts";
-import { describeDependency } from "#functions/dependencies/problems.ts";
-import { subjectOf } from "#functions/dependencies/records.ts";
-import { findDependencies } from "#functions/dependencies/rules/find.ts";
+import { describeDependency } from "#functions/monitoring/dependencies/problems.ts";
+import { subjectOf } from "#functions/monitoring/dependencies/records.ts";
+import { findDependencies } from "#functions/monitoring/dependencies/rules/find.ts";
 import { createLabDns } from "#test/lab/dns.ts";
-import { deviceError, startSite } from "../readiness/site.ts";
+import { deviceError, startSite } from "../../operator/readiness/site.ts";
 
 const ingress = { name: "ingress", namespace: "network", addresses: ["192.0.2.200", "2001:db8::200"] };
 const cluster = {

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { createArms } from "#adapters/netboot/mod.ts";
 import { activeSettings, createMemoryStore, createSettings, createWorkerBase, runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { expiryController } from "#functions/host/clock.ts";
+import { expiryController } from "#functions/monitoring/host/clock.ts";
 
 const minute = 60_000;
 const hour = 60 * minute;

@@ -3,8 +3,8 @@ import { recipientsOf } from "#adapters/notify/audience.ts";
 import { startWatchdog } from "#adapters/notify/watchdog.ts";
 import { createMemoryStore, createWorker, runController, withWriteHealth } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { clockController } from "#functions/host/clock.ts";
-import { storeController } from "#functions/host/store.ts";
+import { clockController } from "#functions/monitoring/host/clock.ts";
+import { storeController } from "#functions/monitoring/host/store.ts";
 import { storeThrough } from "#test/events/runtime/rig.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 

@@ -1,7 +1,7 @@
 import type { EventStore } from "#events";
 import { dayMs } from "#events";
-import { coverageKey, coverageRecords, machineLogKey, machineLogs, outageKey, outageRecords } from "#functions/outages/records.ts";
-import type { MachineLog, OutageRecord } from "#functions/outages/rules/outage.ts";
+import { coverageKey, coverageRecords, machineLogKey, machineLogs, outageKey, outageRecords } from "#functions/shared/records/outages.ts";
+import type { MachineLog, OutageRecord } from "#functions/shared/rules/outage.ts";
 
 export const versions = { os: "Talos (v1.13.0)", kubelet: "v1.36.0" };
 

@@ -2,9 +2,10 @@ import { text } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
 import { dayMs, runController } from "#events";
-import { readFacts } from "#functions/fleet/read-facts.ts";
-import { outagesController } from "#functions/outages/controller.ts";
-import { createRecorder } from "#functions/outages/recorder.ts";
+import { outagesController } from "#functions/monitoring/outages/controller.ts";
+import { createRecorder } from "#functions/monitoring/outages/recorder.ts";
+import { readReport } from "#functions/monitoring/outages/report.ts";
+import { readFacts } from "#functions/shared/fleet/read-facts.ts";
 import {
   attachEvidence,
   followOutages,
@@ -14,14 +15,13 @@ import {
   outageRecords,
   readOutageLog,
   readPatterns,
-} from "#functions/outages/records.ts";
-import { readReport } from "#functions/outages/report.ts";
+} from "#functions/shared/records/outages.ts";
 import { createRig } from "#test/adapters/http/rig.ts";
 import { createTerminal } from "#test/simulate/terminal.ts";
-import { minutes, startSite } from "../repair/site.ts";
-import { type Rig, startRig } from "../rig.ts";
-import { inNoTime, operatorOf } from "../scaling/operator.ts";
-import { alike, startAsleep, startSite as startScaling } from "../scaling/site.ts";
+import { minutes, startSite } from "../../repair/site.ts";
+import { type Rig, startRig } from "../../rig.ts";
+import { inNoTime, operatorOf } from "../../scaling/operator.ts";
+import { alike, startAsleep, startSite as startScaling } from "../../scaling/site.ts";
 import { logOf, outageOf } from "./history.ts";
 
 const reportOf = (rig: Rig) => readReport(rig, { since: rig.clock.now() - dayMs });

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { dayMs } from "#events";
-import { problemsOfPatterns } from "#functions/outages/problems.ts";
-import { newVersionsAt, withNode } from "#functions/outages/rules/machine-log.ts";
-import { countedOutages, findPatterns } from "#functions/outages/rules/patterns.ts";
-import { measureWithout, mergeSpans, unobservedIn, withWatched } from "#functions/outages/rules/spans.ts";
+import { problemsOfPatterns } from "#functions/monitoring/outages/problems.ts";
+import { newVersionsAt, withNode } from "#functions/monitoring/outages/rules/machine-log.ts";
+import { countedOutages, findPatterns } from "#functions/monitoring/outages/rules/patterns.ts";
+import { measureWithout, mergeSpans, unobservedIn, withWatched } from "#functions/monitoring/outages/rules/spans.ts";
 import { logOf, outageOf, versions } from "./history.ts";
 
 const now = 100 * dayMs;

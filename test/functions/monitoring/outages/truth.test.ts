@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMemoryStore } from "#events";
 import { createIncarnation } from "#events/testing/incarnation.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { readReport } from "#functions/outages/report.ts";
-import powerCycle from "#functions/power-cycle.ts";
+import { readReport } from "#functions/monitoring/outages/report.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
-import { assemble } from "../assemble.ts";
-import { only, startControllers } from "../controllers.ts";
+import { assemble } from "../../assemble.ts";
+import { only, startControllers } from "../../controllers.ts";
 
 const minutes = 60_000;
 /** A kubelet renews its lease every 10 s, and the truth is sampled every second. */

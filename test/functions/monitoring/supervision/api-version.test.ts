@@ -25,7 +25,7 @@ test.each([
   const folder = mkdtempSync(join(tmpdir(), "lightsout-api-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const source = (options: string) => `
-    import { defineFunction, nodeSick, takeOutOfService } from "${new URL("../../../functions/mod.ts", import.meta.url)}";
+    import { defineFunction, nodeSick, takeOutOfService } from "${new URL("../../../../functions/mod.ts", import.meta.url)}";
     ${beside}
     export default defineFunction({ ${options}, on: nodeSick, uses: [], acts: ["cordon"], timeout: "1h" }, async ({ step, ports }) => { ${body} });`;
   writeFileSync(join(folder, "guessed.ts"), source('id: "guessed"'));

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import drill from "#functions/drill.ts";
-import drillEach from "#functions/drill-each.ts";
 import { drillsRequested, forceOff, powerCycle, powerOffRequested, powerOn, runFinished } from "#functions/mod.ts";
-import { lost, rack } from "../rig.ts";
+import drill from "#functions/power/drill.ts";
+import drillEach from "#functions/power/drill-each.ts";
+import { lost, rack } from "../../rig.ts";
 import { forward, machine, own, ping, pong, startWith } from "./site.ts";
 
 /** An event that returns sooner needs approval for its restart. */

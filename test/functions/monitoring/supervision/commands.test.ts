@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startSite } from "../readiness/site.ts";
+import { startSite } from "../../operator/readiness/site.ts";
 import { machine, own, ping, startWith } from "./site.ts";
 
 const names = ["w-1", "w-2", "w-3"];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { batteryBackRequested, batteryOffRequested, defineEvent, nodeLost, recoveryRequested, runFinished, z } from "#functions/mod.ts";
-import { createAdmission } from "../../../events/runtime/worker/admission.ts";
-import { createLoopLimits } from "../../../events/runtime/worker/loop-limits.ts";
+import { createAdmission } from "../../../../events/runtime/worker/admission.ts";
+import { createLoopLimits } from "../../../../events/runtime/worker/loop-limits.ts";
 import { forward, machine, own, ping, pong, startWith } from "./site.ts";
 
 const work = own("work", ping, async () => "done");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { holdText } from "#functions/rules/holds.ts";
+import { holdText } from "#functions/shared/rules/holds.ts";
 import { machine, startWith } from "./site.ts";
 
 const holdUntil = (hour: number, reason: string) => ({ scope: "machine", name: machine, reason, until: `2026-01-01T0${hour}:00:00.000Z` });

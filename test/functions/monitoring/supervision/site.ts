@@ -1,10 +1,10 @@
 import { withBudgets } from "#config/wire/functions.ts";
 import { defineEvent, defineFunction, z } from "#functions/mod.ts";
-import nodeLost from "#functions/node-lost.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import { functionProblems } from "#functions/supervision/problems.ts";
-import { rack, startRig } from "../rig.ts";
+import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { rack, startRig } from "../../rig.ts";
 
 const eventOf = (type: string) =>
   defineEvent(type, { origin: "external", schema: z.object({ machine: z.string() }), key: (data) => data.machine });

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { siteStatus } from "#adapters/operator/schema/readiness.ts";
 import { setPause } from "#events";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
-import { createClassifier } from "#functions/readiness/classify.ts";
-import { readinessProblems } from "#functions/readiness/problems.ts";
-import { reasons } from "#functions/readiness/rules/reasons.ts";
-import { faultsRecord } from "#functions/supervision/records.ts";
+import { faultsRecord } from "#functions/monitoring/supervision/records.ts";
+import { createClassifier } from "#functions/operator/readiness/classify.ts";
+import { readinessProblems } from "#functions/operator/readiness/problems.ts";
+import { reasons } from "#functions/shared/rules/readiness-reasons.ts";
 import { read } from "#test/docs/pages.ts";
 import { deviceError, type Site, startSite } from "./site.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { noResolver } from "#config/wire/endpoints.ts";
-import { lastNodeRecord } from "#functions/control-plane/records.ts";
+import { lastNodeRecord } from "#functions/shared/records/control-plane.ts";
 import { type Site, startSite } from "./site.ts";
 
 const one = ["cp-1", "w-1"];

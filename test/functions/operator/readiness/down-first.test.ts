@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeLost } from "#events";
-import { own, ping } from "../supervision/site.ts";
+import { own, ping } from "../../monitoring/supervision/site.ts";
 import { startSite } from "./site.ts";
 
 const names = ["w-1", "w-2", "w-3", "w-4"];

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
-import { createTrials } from "#functions/fleet/trials.ts";
-import { startRig } from "../rig.ts";
-import { operatorOf, screenOf } from "../scaling/operator.ts";
+import { createTrials } from "#functions/shared/fleet/trials.ts";
+import { startRig } from "../../rig.ts";
+import { operatorOf, screenOf } from "../../scaling/operator.ts";
 import { board, deviceError, type Site, startSite } from "./site.ts";
 
 const outlet = { mains: { kind: "shelly", address: "192.0.2.200" } };

@@ -5,7 +5,7 @@ import { parseConfig } from "#config/load.ts";
 import { machinesOf } from "#config/wire/machines.ts";
 import { openSupplies } from "#config/wire/powers.ts";
 import { createMemoryStore, DeviceError, withWriteHealth } from "#events";
-import { hardwareOf } from "#functions/fleet/drills.ts";
+import { hardwareOf } from "#functions/shared/fleet/drills.ts";
 import { createFakeTime, createFakeUps, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 import { inventoryOf, paces, startProcess } from "#test/simulate/process.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { chooseSignal } from "#functions/drill/rules/calibration.ts";
-import { fastSite, name } from "../recovery/fast-site.ts";
+import { chooseSignal } from "#functions/power/rules/drill/calibration.ts";
+import { fastSite, name } from "../../recovery/fast-site.ts";
 
 /** One character for each 10 s. The machine answers at first and at last. */
 const life = "++......++";

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
-import { type Rig, startRig, untouched } from "../rig.ts";
-import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { type Rig, startRig, untouched } from "../../rig.ts";
+import { inNoTime, operatorOf } from "../../scaling/operator.ts";
 
 const pool = ["gpu-01", "gpu-02", "gpu-03"];
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { FunctionSpec } from "#events";
-import drill from "#functions/drill.ts";
-import { drillLapsed } from "#functions/fleet/drills.ts";
-import { trustNow } from "#functions/fleet/restrictions.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { lastOf, lost, type Rig, rack, shows, startRig, untouched } from "../rig.ts";
+import drill from "#functions/power/drill.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { drillLapsed } from "#functions/shared/fleet/drills.ts";
+import { trustNow } from "#functions/shared/fleet/restrictions.ts";
+import { lastOf, lost, type Rig, rack, shows, startRig, untouched } from "../../rig.ts";
 
 const functions: readonly FunctionSpec[] = [drill, nodeLost];
 const asked = "trust is auto, but it has not passed a drill: lightsout drill gpu-02";

@@ -1,5 +1,5 @@
-import drill from "#functions/drill.ts";
-import { agreeing, machine, tellEverywhere } from "../everywhere.ts";
+import drill from "#functions/power/drill.ts";
+import { agreeing, machine, tellEverywhere } from "../../everywhere.ts";
 
 const data = { machine, forceOff: true };
 

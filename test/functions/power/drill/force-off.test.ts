@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError, UnsupportedError } from "#events";
-import { readBoots } from "#functions/fleet/boots.ts";
-import { drillLapsed } from "#functions/fleet/drills.ts";
-import { readReport } from "#functions/outages/report.ts";
+import { readReport } from "#functions/monitoring/outages/report.ts";
+import { readBoots } from "#functions/shared/fleet/boots.ts";
+import { drillLapsed } from "#functions/shared/fleet/drills.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
-import { type FedSite, machine, pi, server, serves, startFed } from "../mains-site.ts";
-import { fastSite } from "../recovery/fast-site.ts";
-import { minutes, startSite } from "../repair/site.ts";
-import { inNoTime, operatorOf, screenOf } from "../scaling/operator.ts";
+import { fastSite } from "../../recovery/fast-site.ts";
+import { minutes, startSite } from "../../repair/site.ts";
+import { inNoTime, operatorOf, screenOf } from "../../scaling/operator.ts";
+import { type FedSite, machine, pi, server, serves, startFed } from "../outlets/mains-site.ts";
 
 const drill = (site: FedSite, forceOff?: unknown) => site.order("drill-requested", forceOff === undefined ? {} : { forceOff });
 const stored = (site: FedSite) => site.runtime.settings.drill(machine);

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import { createIncidents, createMemoryStore, type FunctionSpec, powerCycle } from "#events";
-import { defineFunction } from "#functions/define.ts";
-import { cutMains } from "#functions/fragments/mains.ts";
-import gpuRepair from "#functions/gpu-repair.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { outletIds } from "#functions/probes/mains.ts";
-import revive from "#functions/revive.ts";
+import gpuRepair from "#functions/gpus/gpu-repair.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import revive from "#functions/recovery/revive.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
+import { outletIds } from "#functions/shared/probes/mains.ts";
+import { cutMains } from "#functions/shared/steps/mains.ts";
 import { crashEverywhere, createFakeWorld, type FakeMachine, type FakeMachineOptions, type Point } from "#functions/testing/mod.ts";
-import { agreeing, machine } from "./everywhere.ts";
+import { agreeing, machine } from "../../everywhere.ts";
+import { guardsOf } from "../../rig.ts";
 import { outletOf, outletsOf, pi, server, serves } from "./mains-site.ts";
-import { guardsOf } from "./rig.ts";
 
 const cutPorts = ["inventory", "power", "mains", "drills", "os", "cluster", "restrictions"] as const;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { DeviceError } from "#events";
+import { minutes } from "../../scaling/site.ts";
 import { type FedSite, machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
-import { minutes } from "./scaling/site.ts";
 
 const ok = expect.stringMatching(/^ok/);
 const wol = { switchedBy: "wol", outlets: 1 } as const;

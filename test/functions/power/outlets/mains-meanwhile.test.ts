@@ -3,10 +3,10 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
 import { createPreflight } from "#functions/operator/preflight.ts";
+import { reload } from "../../reload.ts";
+import { guardsOf, lost, rack, startRig } from "../../rig.ts";
+import { minutes } from "../../scaling/site.ts";
 import { type FedSite, machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
-import { reload } from "./reload.ts";
-import { guardsOf, lost, rack, startRig } from "./rig.ts";
-import { minutes } from "./scaling/site.ts";
 
 const ok = expect.stringMatching(/^ok/);
 

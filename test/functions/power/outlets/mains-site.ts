@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import type { Ports } from "#functions/define.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { createFakeUps, type FakeMachine, type FakeMachineOptions } from "#functions/testing/mod.ts";
-import { minutes, type Site, startSite } from "./scaling/site.ts";
-import { policy } from "./ups/closet.ts";
+import { minutes, type Site, startSite } from "../../scaling/site.ts";
+import { policy } from "../../ups/closet.ts";
 
 export const machine = "box";
 /** A machine that has only a plug, and one that has a BMC and two power supplies. */

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { journalLines } from "#adapters/cli/journal.ts";
 import { detailsOf } from "#functions/operator/screen/run.ts";
-import { traitsById } from "#functions/rules/traits.ts";
+import { traitsById } from "#functions/shared/rules/traits.ts";
+import { operatorOf } from "../../scaling/operator.ts";
+import { minutes } from "../../scaling/site.ts";
 import { outletOf, pi, serves, startFed } from "./mains-site.ts";
-import { operatorOf } from "./scaling/operator.ts";
-import { minutes } from "./scaling/site.ts";
 
 test("an outlet that cannot be read while it is off gets its on, and the steps that were left undone are shown so", async () => {
   const site = await startFed(pi);

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
 import { type Act, planEvent, powerCycle } from "#events";
-import { defineFunction, type Ports } from "#functions/define.ts";
-import { cutMains } from "#functions/fragments/mains.ts";
-import { restoreMains } from "#functions/fragments/outlets.ts";
-import { forceOff, powerOn } from "#functions/fragments/power.ts";
-import { reboot } from "#functions/fragments/talos.ts";
-import revival from "#functions/revive.ts";
-import { whyLapsed } from "#functions/rules/drill.ts";
+import revival from "#functions/recovery/revive.ts";
+import { defineFunction, type Ports } from "#functions/shared/define/define.ts";
+import { whyLapsed } from "#functions/shared/rules/drill.ts";
+import { cutMains } from "#functions/shared/steps/mains.ts";
+import { restoreMains } from "#functions/shared/steps/outlets.ts";
+import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
+import { reboot } from "#functions/shared/steps/talos.ts";
+import { lastOf, startRig } from "../../rig.ts";
+import { operatorOf, screenOf } from "../../scaling/operator.ts";
+import { minutes } from "../../scaling/site.ts";
 import { machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
-import { lastOf, startRig } from "./rig.ts";
-import { operatorOf, screenOf } from "./scaling/operator.ts";
-import { minutes } from "./scaling/site.ts";
 
 describe("a machine that has only a plug", () => {
   test("is shut down before its plug goes off, comes on again, and is cycled without a question after its drill", async () => {

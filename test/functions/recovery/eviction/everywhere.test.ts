@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import endEviction from "#functions/end-eviction.ts";
-import evictEarly from "#functions/evict-early.ts";
+import endEviction from "#functions/recovery/end-eviction.ts";
+import evictEarly from "#functions/recovery/evict-early.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
-import { machine, notTheSameLookAgain } from "../everywhere.ts";
+import { machine, notTheSameLookAgain } from "../../everywhere.ts";
 
 const scenario = (data, prepare) => ({
   world(clock) {

@@ -1,14 +1,14 @@
 import { describe, expect, test, vi } from "vitest";
-import drill from "#functions/drill.ts";
-import endEviction from "#functions/end-eviction.ts";
-import evictEarly from "#functions/evict-early.ts";
-import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import { only, startControllers } from "../controllers.ts";
-import { fastSite } from "../recovery/fast-site.ts";
-import { rack, startRig } from "../rig.ts";
-import { measureFailover } from "../scaling/failover.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import endEviction from "#functions/recovery/end-eviction.ts";
+import evictEarly from "#functions/recovery/evict-early.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { rack, startRig } from "../../rig.ts";
+import { measureFailover } from "../../scaling/failover.ts";
+import { fastSite } from "../fast-site.ts";
 import { failures, goalMs, measureEviction } from "./failover.ts";
 
 const name = "gpu-02";

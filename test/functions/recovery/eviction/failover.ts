@@ -2,8 +2,8 @@ import { loadFunctions } from "#config/wire/functions.ts";
 import { createMemoryStore } from "#events";
 import { createFakeTime, createFakeWorld, type FakeMachine } from "#functions/testing/mod.ts";
 import { withSilentPeers } from "#test/simulate/silent-peers.ts";
-import { assemble } from "../assemble.ts";
-import { startControllers } from "../controllers.ts";
+import { assemble } from "../../assemble.ts";
+import { startControllers } from "../../controllers.ts";
 
 const functions = await loadFunctions(undefined);
 

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
-import { healthRecord } from "#functions/diagnosis/records.ts";
+import { healthRecord } from "#functions/shared/records/diagnosis.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
-import { rebuilt } from "../clusters.ts";
-import { inNoTime, operatorOf } from "../scaling/operator.ts";
-import { scaleOf } from "../scaling/site.ts";
+import { rebuilt } from "../../clusters.ts";
+import { inNoTime, operatorOf } from "../../scaling/operator.ts";
+import { scaleOf } from "../../scaling/site.ts";
 import { gibibyte, linkAt, loseRdma, losses, silent, startSite } from "./site.ts";
 
 test.each(losses)("reports '%s', also after a restart, until it is accepted", async (why, lose) => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { passingChecks } from "#functions/testing/checks.ts";
-import { load } from "../checks.ts";
-import { endOf } from "../clusters.ts";
+import { endOf } from "../../clusters.ts";
+import { load } from "../checks/checks.ts";
 import { linkAt, loseRdma, losses, silent, startSite } from "./site.ts";
 
 const version = "v1.13.10";

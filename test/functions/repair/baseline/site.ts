@@ -1,9 +1,9 @@
 import { onTestFinished } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { DeviceError } from "#events";
-import { endOf } from "../clusters.ts";
-import { only, startControllers } from "../controllers.ts";
-import { startRig } from "../rig.ts";
+import { endOf } from "../../clusters.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig } from "../../rig.ts";
 
 const functions = await loadFunctions(undefined);
 export const gibibyte = 2 ** 30;

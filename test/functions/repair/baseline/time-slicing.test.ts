@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
-import { only, startControllers } from "../controllers.ts";
-import { startRig } from "../rig.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig } from "../../rig.ts";
 
 const functions = await loadFunctions(undefined);
 

@@ -4,10 +4,10 @@ import { loadFunctions } from "#config/wire/functions.ts";
 import { BusyError, createAttention } from "#events";
 import { passingChecks } from "#functions/testing/checks.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
+import { cluster, controlPlanes, endOf, inService, rebuilt, wasUntouched } from "../../clusters.ts";
+import { shows, startRig } from "../../rig.ts";
+import { fallSick } from "../../sick.ts";
 import { database, load } from "./checks.ts";
-import { cluster, controlPlanes, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
-import { shows, startRig } from "./rig.ts";
-import { fallSick } from "./sick.ts";
 
 const functions = await loadFunctions(undefined);
 const [machine, version] = ["gpu-02", "v1.13.10"];

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { createIncidents } from "#events/incidents.ts";
-import { createLedger } from "#events/ledger.ts";
-import check from "#functions/check.ts";
-import { checksRecord } from "#functions/checks/records.ts";
-import { createRestrictions } from "#functions/fleet/restrictions.ts";
-import nodeLost from "#functions/node-lost.ts";
+import { createIncidents } from "#events/state/incidents.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import check from "#functions/repair/check.ts";
+import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
+import { checksRecord } from "#functions/shared/records/checks.ts";
 import { passingChecks } from "#functions/testing/checks.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
+import { machine, notTheSameLookAgain } from "../../everywhere.ts";
+import { guardsOf, untouched } from "../../rig.ts";
 import { load } from "./checks.ts";
-import { machine, notTheSameLookAgain } from "./everywhere.ts";
-import { guardsOf, untouched } from "./rig.ts";
 
 const job = { ...load, when: ["recovery"], within: "20s" };
 

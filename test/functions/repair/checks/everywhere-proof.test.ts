@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import check from "#functions/check.ts";
-import configApply from "#functions/config-apply.ts";
+import check from "#functions/repair/check.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type Point } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
+import configApply from "#functions/upgrade/config-apply.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { devices, machine, notTheSameLookAgain } from "../../everywhere.ts";
+import { guardsOf } from "../../rig.ts";
 import { load } from "./checks.ts";
-import { devices, machine, notTheSameLookAgain } from "./everywhere.ts";
-import { guardsOf } from "./rig.ts";
 
 function everywhere(spec: typeof check, data: object, prepare: (world: FakeWorld) => unknown, at: (point: Point) => boolean) {
   const scene = {

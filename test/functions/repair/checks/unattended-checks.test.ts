@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Check } from "#adapters/checks/port.ts";
 import { createAttention } from "#events";
-import check from "#functions/check.ts";
-import lateReturn from "#functions/late-return.ts";
-import nodeLost from "#functions/node-lost.ts";
+import lateReturn from "#functions/recovery/late-return.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import check from "#functions/repair/check.ts";
 import { passingChecks } from "#functions/testing/checks.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig, untouched } from "../../rig.ts";
 import { database, load } from "./checks.ts";
-import { only, startControllers } from "./controllers.ts";
-import { startRig, untouched } from "./rig.ts";
 
 const machine = "gpu-02";
 const web = { name: "web-0", owner: "StatefulSet/web" };

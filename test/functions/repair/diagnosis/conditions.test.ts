@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
-import { problemsOf } from "#functions/diagnosis/rules/diagnosis-facts.ts";
-import { judgeSign } from "#functions/gpus/rules/gpu-verdict.ts";
+import { problemsOf } from "#functions/shared/rules/diagnosis/facts.ts";
+import { judgeSign } from "#functions/shared/rules/gpus/gpu-verdict.ts";
 
 const read = (type, more = {}) => {
   const conditions = [{ type, status: "True", reason: `${type}IsNotHealthy`, ...more }];

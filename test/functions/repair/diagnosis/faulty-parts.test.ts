@@ -2,11 +2,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { unknownHardware } from "#adapters/power/hardware.ts";
 import { subscribedRecord } from "#adapters/triggers/bmc/records.ts";
 import { alertsRecord, LightsoutError, partFaultsRecord } from "#events";
-import { findFaultyParts } from "#functions/diagnosis/faulty-parts.ts";
+import { findFaultyParts } from "#functions/repair/controllers/diagnosis/faulty-parts.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
-import { only, startControllers } from "../controllers.ts";
-import { startRig } from "../rig.ts";
-import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig } from "../../rig.ts";
+import { inNoTime, operatorOf } from "../../scaling/operator.ts";
 
 /** Long enough for the hourly reading and the one that confirms it. */
 const confirmed = 85;

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { gpuFaultsDismissed, runController } from "#events";
-import { diagnosisController } from "#functions/diagnosis/controller.ts";
-import { healthRecord } from "#functions/diagnosis/records.ts";
-import gpuDismiss from "#functions/gpu-dismiss.ts";
-import powerCycle from "#functions/power-cycle.ts";
+import gpuDismiss from "#functions/gpus/gpu-dismiss.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import { diagnosisController } from "#functions/repair/controllers/diagnosis/controller.ts";
+import { healthRecord } from "#functions/shared/records/diagnosis.ts";
 import { startSite } from "./site.ts";
 
 test("a Node that flaps has one cause and one entry, across restarts and with two watchers, until it is steady", async () => {

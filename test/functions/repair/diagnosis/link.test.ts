@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { losesLink, withSilence } from "#functions/diagnosis/rules/diagnosis-history.ts";
-import { untouched } from "../rig.ts";
+import { losesLink, withSilence } from "#functions/shared/rules/diagnosis/history.ts";
+import { untouched } from "../../rig.ts";
 import { startSite } from "./site.ts";
 
 test.each([

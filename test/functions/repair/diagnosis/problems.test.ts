@@ -4,9 +4,9 @@ import { exposition } from "#adapters/http/metrics.ts";
 import { powerController } from "#adapters/power/watcher.ts";
 import { holdRequested, lightsout, renderProblem, runController } from "#events";
 import { mergeProblems } from "#events/attention/merge.ts";
-import { findSick } from "#functions/diagnosis/problems.ts";
-import powerOff from "#functions/power-off.ts";
-import { operatorOf, screenOf } from "../scaling/operator.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { findSick } from "#functions/repair/controllers/diagnosis/problems.ts";
+import { operatorOf, screenOf } from "../../scaling/operator.ts";
 import { startSite } from "./site.ts";
 
 const machines = ["a", "b", "c", "d", "e", "f"];

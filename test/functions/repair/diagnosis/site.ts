@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
-import { only, startControllers } from "../controllers.ts";
-import { startRig } from "../rig.ts";
+import { only, startControllers } from "../../controllers.ts";
+import { startRig } from "../../rig.ts";
 
 const minutes = 60_000;
 

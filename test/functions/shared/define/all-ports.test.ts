@@ -3,19 +3,19 @@ import { expect, test } from "vitest";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { earlyLogin } from "#config/wire/powers.ts";
 import { isDistrusted, powerRecord } from "#events";
-import batteryBack from "#functions/battery-back.ts";
-import batteryOff from "#functions/battery-off.ts";
-import { defineFunction, portNames } from "#functions/define.ts";
-import { cephBlocklistMs } from "#functions/fleet/fences.ts";
-import { startsRuns } from "#functions/fragments/make-safe.ts";
 import { defineMachineEvent } from "#functions/mod.ts";
-import powerOff from "#functions/power-off.ts";
+import powerOff from "#functions/power/power-off.ts";
+import wake from "#functions/scaling/wake.ts";
+import { defineFunction, portNames } from "#functions/shared/define/define.ts";
+import { cephBlocklistMs } from "#functions/shared/fleet/fences.ts";
+import { startsRuns } from "#functions/shared/steps/make-safe.ts";
 import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
-import wake from "#functions/wake.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import batteryBack from "#functions/ups/battery-back.ts";
+import batteryOff from "#functions/ups/battery-off.ts";
 import { read } from "#test/docs/pages.ts";
-import { fastSite, name } from "./recovery/fast-site.ts";
-import { rack, startRig } from "./rig.ts";
+import { fastSite, name } from "../../recovery/fast-site.ts";
+import { rack, startRig } from "../../rig.ts";
 
 const runbooks = await loadFunctions(undefined);
 const idsWhere = (holds) => runbooks.flatMap((spec) => (holds(spec) ? spec.id : [])).toSorted();
@@ -92,7 +92,7 @@ test.for([
 });
 
 /** The members that `ExtendedPorts` makes optional, and that a site's hand-written port may therefore lack. */
-const newerMembers = new Set(read("functions/compat/public-ports.ts").match(/(?<=[|,] ")\w+/g));
+const newerMembers = new Set(read("functions/shared/define/compat/public-ports.ts").match(/(?<=[|,] ")\w+/g));
 const older = (port) => Object.fromEntries(Object.entries(port).filter(([member]) => !newerMembers.has(member)));
 
 test.for([

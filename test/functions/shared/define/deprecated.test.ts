@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { createArms } from "#adapters/netboot/arms.ts";
 import { withBudgets } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
-import { withImpliedPorts } from "#functions/compat/deprecated.ts";
 import {
   type Act,
   createMemoryStore,
@@ -16,8 +15,9 @@ import {
   takeOutOfService,
   z,
 } from "#functions/mod.ts";
+import { withImpliedPorts } from "#functions/shared/define/compat/deprecated.ts";
 import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
-import { startRig } from "./rig.ts";
+import { startRig } from "../../rig.ts";
 
 const asked = defineEvent("asked", { origin: "external", schema: z.strictObject({ machine: z.string() }), key: (data) => data.machine });
 const data = { machine: "a" };

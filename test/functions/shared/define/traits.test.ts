@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import * as events from "#events";
-import { createChildRuns } from "#functions/fleet/child-runs.ts";
-import { untilEnded } from "#functions/fragments/dispatch.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { headlineOf } from "#functions/operator/story.ts";
-import { actWords } from "#functions/previews/words.ts";
-import { createPrecedence } from "#functions/rules/precedence.ts";
-import { defaultTraits, traitsById, traitsOf } from "#functions/rules/traits.ts";
-import upgrade from "#functions/upgrade.ts";
+import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import { actWords } from "#functions/shared/previews/words.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
+import { defaultTraits, traitsById, traitsOf } from "#functions/shared/rules/traits.ts";
+import { untilEnded } from "#functions/shared/steps/dispatch.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
 
 const runbooks = await loadFunctions(undefined);
 const idsWhere = (holds) => runbooks.flatMap((spec) => (holds(traitsOf(spec), spec) ? spec.id : [])).toSorted();
@@ -118,7 +118,7 @@ describe("lists of runbooks", () => {
   });
 
   /** The conditional rules and the descriptions, whose ids the compiler checks. */
-  const allowed = ["functions/rules/precedence.ts", "functions/titles/descriptions.ts"];
+  const allowed = ["functions/shared/rules/precedence.ts", "functions/shared/titles/descriptions.ts"];
   const known = {
     // Names of commands, buttons, schedules and mistyped values that only look like ids.
     "adapters/triggers/mqtt/buttons.ts": ["wake sleep"],
@@ -131,13 +131,13 @@ describe("lists of runbooks", () => {
     "adapters/dashboard/page/parts/lines.ts": ["sleep wake power-off"],
     "adapters/http/nightwatch.ts": ["wake sleep csr-approver drift-repair"],
     // The core cannot import traits.
-    "events/gpus.ts": ["gpuRepairDue gpuRepairRequested rebootLabelled"],
+    "events/observed/gpus.ts": ["gpuRepairDue gpuRepairRequested rebootLabelled"],
     "events/runtime/worker/loop-limits.ts": ["recoveriesRequested batteryOffRequested batteryBackRequested"],
   };
 
   test("exist only in their features. Declare a trait instead", () => {
-    const root = join(import.meta.dirname, "../..");
-    const shared = "functions/{compat,fleet,fragments,guards,operator,previews,probes,rules,titles}";
+    const root = join(import.meta.dirname, "../../../..");
+    const shared = "functions/{guards,operator,shared}";
     const files = globSync([`${shared}/**/*.ts`, "{adapters,config,events}/**/*.ts"], { cwd: root });
     const found = files.filter((file) => !allowed.includes(file)).map((file) => [file, listsIn(readFileSync(join(root, file), "utf8"))]);
     expect(Object.fromEntries(found.filter(([, lists]) => lists.length > 0))).toEqual(known);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { watchNodeChanges } from "#functions/fleet/node-changes.ts";
+import { watchNodeChanges } from "#functions/shared/fleet/node-changes.ts";
 
 const node = (name: string, more = {}) => ({ name, ready: "true", labels: { zone: "a" }, leaseRenewed: "1", ...more });
 

@@ -3,8 +3,8 @@ import { machineTable } from "#adapters/cli/machine-table.ts";
 import { statesOf } from "#adapters/notify/wording.ts";
 import { stateOfMachine } from "#adapters/triggers/mqtt/states.ts";
 import { powerKey, powerReadSince } from "#events";
-import { operatorOf, screenOf } from "../scaling/operator.ts";
-import { alike, minutes, type Site, startSite } from "../scaling/site.ts";
+import { operatorOf, screenOf } from "../../scaling/operator.ts";
+import { alike, minutes, type Site, startSite } from "../../scaling/site.ts";
 
 const machine = "gpu-1";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import type { Contender, Entry } from "#events";
-import { createPrecedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 
 const precedence = createPrecedence(await loadFunctions(undefined));
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Stated } from "#adapters/machineconfig/port.ts";
 import type { Build } from "#adapters/os/port.ts";
-import { planSystem } from "#functions/rules/system-target.ts";
+import { planSystem } from "#functions/shared/rules/system-target.ts";
+import { gpuObstacle } from "#functions/shared/rules/upgrade/upgrade-path.ts";
 import { createFakeConfigs } from "#functions/testing/configs.ts";
-import { gpuObstacle } from "#functions/upgrade/rules/upgrade-path.ts";
 
 const [a, b] = ["a".repeat(64), "b".repeat(64)];
 const plain: Build = { schematic: a, extensions: [], platform: "metal", secureBoot: false, factory: "factory.talos.dev" };

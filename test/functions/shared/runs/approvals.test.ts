@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { coldStartRequested, planEvent, rebuildRequested } from "#events";
-import bootstrap from "#functions/bootstrap.ts";
-import coldStart from "#functions/cold-start.ts";
-import { defineFunction } from "#functions/define.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import install from "#functions/install.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import rebuild from "#functions/rebuild.ts";
-import rollout from "#functions/rollout.ts";
+import bootstrap from "#functions/install/bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import install from "#functions/install/install.ts";
+import rebuild from "#functions/install/rebuild.ts";
+import { defineFunction } from "#functions/shared/define/define.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
-import { wasUntouched } from "./clusters.ts";
-import { type Rig, startRig } from "./rig.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import coldStart from "#functions/ups/cold-start.ts";
+import { wasUntouched } from "../../clusters.ts";
+import { type Rig, startRig } from "../../rig.ts";
 
 const [wipes, fleet] = [
   { wipes: "somebody-else", fleet: "anybody" },

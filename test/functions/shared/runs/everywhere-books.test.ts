@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { driftFound, type EventStore, type FunctionSpec } from "#events";
-import { createLedger } from "#events/ledger.ts";
-import componentUpgrade from "#functions/component-upgrade.ts";
-import csrApprover from "#functions/csr-approver.ts";
-import driftCheck from "#functions/drift-check.ts";
-import driftRepair from "#functions/drift-repair.ts";
-import { createHistory } from "#functions/fleet/history.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import csrApprover from "#functions/control-plane/csr-approver.ts";
+import driftCheck from "#functions/drift/drift-check.ts";
+import driftRepair from "#functions/drift/drift-repair.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "#functions/testing/mod.ts";
-import { notTheSameLookAgain } from "./everywhere.ts";
-import { guardsOf } from "./rig.ts";
+import componentUpgrade from "#functions/upgrade/component-upgrade.ts";
+import { notTheSameLookAgain } from "../../everywhere.ts";
+import { guardsOf } from "../../rig.ts";
 
 interface Scene {
   readonly world: FakeWorld;

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import etcdSnapshot from "#functions/etcd-snapshot.ts";
-import install from "#functions/install.ts";
-import { controlPlane, gentle, losing, type Story, tellInstalled } from "./install/everywhere-install.ts";
+import etcdSnapshot from "#functions/control-plane/etcd-snapshot.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import install from "#functions/install/install.ts";
+import { controlPlane, gentle, losing, type Story, tellInstalled } from "../../install/everywhere-install.ts";
 
 const installed: Story = {
   spec: install,

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { createMemoryStore, type EventStore, type Obligation } from "#events";
-import { createLedger } from "#events/ledger.ts";
-import powerOn from "#functions/power-on.ts";
+import { createLedger } from "#events/state/ledger.ts";
+import powerOn from "#functions/power/power-on.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
-import { machine, notTheSameLookAgain } from "./everywhere.ts";
-import { guardsOf } from "./rig.ts";
+import { machine, notTheSameLookAgain } from "../../everywhere.ts";
+import { guardsOf } from "../../rig.ts";
 
 const kinds: readonly Obligation["kind"][] = ["cordon", "arm", "boot-override", "half-installed"];
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lost, rack, startRig } from "./rig.ts";
+import { lost, rack, startRig } from "../../rig.ts";
 
 test("an orphaned claim is freed, both of a finished run and of a run that never began", async () => {
   const rig = await startRig({ machines: rack });

@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { keepAttention } from "#events";
+import rebuild from "#functions/install/rebuild.ts";
 import { defineFunction, powerCycle, powerOn } from "#functions/mod.ts";
-import cycles from "#functions/power-cycle.ts";
-import switchesOff from "#functions/power-off.ts";
-import switchesOn from "#functions/power-on.ts";
-import rebuild from "#functions/rebuild.ts";
-import { findInCluster } from "#functions/recovery/problems.ts";
-import upgrade from "#functions/upgrade.ts";
-import { cluster, inService, story } from "./clusters.ts";
-import { lastOf, lost, type Rig, rack, startRig } from "./rig.ts";
+import cycles from "#functions/power/power-cycle.ts";
+import switchesOff from "#functions/power/power-off.ts";
+import switchesOn from "#functions/power/power-on.ts";
+import { findInCluster } from "#functions/recovery/controllers/problems.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { cluster, inService, story } from "../../clusters.ts";
+import { lastOf, lost, type Rig, rack, startRig } from "../../rig.ts";
 
 const done: string[] = [];
 

@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { builtinFunctions as functions } from "#config/wire/functions.ts";
 import { isDecidedByPerson } from "#events";
-import { createFlashes } from "#functions/firmware/records.ts";
-import { assemble } from "./assemble.ts";
-import { breakSystem, controlPlanes } from "./clusters.ts";
-import { questions } from "./reload.ts";
-import { lastReplica } from "./removal/site.ts";
-import { lost, shows, startRig } from "./rig.ts";
-import { gpu, podsOf, shapeOf, sleeperOf } from "./shapes.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
+import { assemble } from "../../assemble.ts";
+import { breakSystem, controlPlanes } from "../../clusters.ts";
+import { lastReplica } from "../../install/removal/site.ts";
+import { questions } from "../../reload.ts";
+import { lost, shows, startRig } from "../../rig.ts";
+import { gpu, podsOf, shapeOf, sleeperOf } from "../../shapes.ts";
 
 const machine = "gpu-02";
 const minutes = 60_000;

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import rollout from "#functions/rollout.ts";
-import upgrade from "#functions/upgrade.ts";
-import { machine, tellEverywhere } from "./everywhere.ts";
-import { shows, startRig } from "./rig.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import rollout from "#functions/upgrade/rollout.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { machine, tellEverywhere } from "../../everywhere.ts";
+import { shows, startRig } from "../../rig.ts";
 
 const minutes = 60_000;
 const machines = ["gpu-01", "gpu-02", "gpu-03"];

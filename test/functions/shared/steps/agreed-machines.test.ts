@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { encodeToken } from "#events";
-import { cluster, endOf, inService } from "./clusters.ts";
-import { question, questions } from "./reload.ts";
+import { cluster, endOf, inService } from "../../clusters.ts";
+import { question, questions } from "../../reload.ts";
 
 /** A machine hung when the run asked whether to wipe it. A person restarted it, and nobody has answered for 12 hours. */
 async function backWhileAsked() {

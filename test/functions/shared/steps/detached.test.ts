@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import drill from "#functions/drill.ts";
-import { stillAttached } from "#functions/fragments/detached.ts";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
-import { agreeing, machine, tellEverywhere } from "./everywhere.ts";
-import { question, questions } from "./reload.ts";
-import { startRig } from "./rig.ts";
+import drill from "#functions/power/drill.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
+import { stillAttached } from "#functions/shared/steps/detached.ts";
+import { agreeing, machine, tellEverywhere } from "../../everywhere.ts";
+import { question, questions } from "../../reload.ts";
+import { startRig } from "../../rig.ts";
 
 async function attached() {
   const rig = await startRig({ machines: ["gpu-01", machine], functions: [powerOff, powerCycle, drill] });

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { BusyError, DeviceError } from "#events";
-import powerCycle from "#functions/power-cycle.ts";
-import powerOff from "#functions/power-off.ts";
+import powerCycle from "#functions/power/power-cycle.ts";
+import powerOff from "#functions/power/power-off.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
-import upgrade from "#functions/upgrade.ts";
-import { machine, tellEverywhere } from "./everywhere.ts";
-import { rack, shows, startRig } from "./rig.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { machine, tellEverywhere } from "../../everywhere.ts";
+import { rack, shows, startRig } from "../../rig.ts";
 
 test("a blocked drain shows its reason in lists and in the journal, and its budget is a question of its own", async () => {
   const rig = await startRig({ machines: rack });

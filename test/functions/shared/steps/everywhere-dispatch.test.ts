@@ -13,18 +13,18 @@ import {
   recoveryRequested,
   stableId,
 } from "#events";
-import coldStart from "#functions/cold-start.ts";
-import drillEach from "#functions/drill-each.ts";
-import type { ChildRuns } from "#functions/fleet/child-runs.ts";
-import { createRestrictions } from "#functions/fleet/restrictions.ts";
-import { createShed } from "#functions/fleet/shed.ts";
-import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
-import quorumLost from "#functions/quorum-lost.ts";
-import recoverEach from "#functions/recover-each.ts";
+import quorumLost from "#functions/control-plane/quorum-lost.ts";
+import drillEach from "#functions/power/drill-each.ts";
+import recoverEach from "#functions/recovery/recover-each.ts";
+import type { ChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
+import { createShed } from "#functions/shared/fleet/shed.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "#functions/testing/mod.ts";
-import { lostQuorum } from "./control-plane/outage.ts";
-import { agreeing, notTheSameLookAgain } from "./everywhere.ts";
-import { guardsOf } from "./rig.ts";
+import kubernetesUpgrade from "#functions/upgrade/kubernetes-upgrade.ts";
+import coldStart from "#functions/ups/cold-start.ts";
+import { lostQuorum } from "../../control-plane/outage.ts";
+import { agreeing, notTheSameLookAgain } from "../../everywhere.ts";
+import { guardsOf } from "../../rig.ts";
 
 /** A child run: what it did, and when it began and ended. */
 interface Handed {

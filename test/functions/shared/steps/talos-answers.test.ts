@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import etcdBootstrap from "#functions/etcd-bootstrap.ts";
-import etcdRestore from "#functions/etcd-restore.ts";
-import install from "#functions/install.ts";
+import etcdBootstrap from "#functions/install/etcd-bootstrap.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
+import install from "#functions/install/install.ts";
 import { notStartedCold } from "#functions/upgrade/steps/finish-upgrade.ts";
-import upgrade from "#functions/upgrade.ts";
-import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
-import type { Rig } from "./rig.ts";
+import upgrade from "#functions/upgrade/upgrade.ts";
+import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "../../clusters.ts";
+import type { Rig } from "../../rig.ts";
 
 const machine = "gpu-02";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { defineEvent, defineFunction, proveReturned, z } from "#functions/mod.ts";
-import { readySteps } from "#functions/rules/journals.ts";
-import { startRig } from "./rig.ts";
+import { readySteps } from "#functions/shared/rules/journals.ts";
+import { startRig } from "../../rig.ts";
 
 const restarted = defineEvent("restarted", {
   origin: "external",

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DeviceError } from "#events";
-import { machine, minutes, nothing, startSite } from "./repair/site.ts";
+import { machine, minutes, nothing, startSite } from "../../repair/site.ts";
 
 const controlPlanes = ["cp-1", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" }));
 const extension = "unconfiguredExtension: nut-client";

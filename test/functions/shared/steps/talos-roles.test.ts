@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import etcdRestore from "#functions/etcd-restore.ts";
+import etcdRestore from "#functions/install/etcd-restore.ts";
 import { startEtcd } from "#functions/install/steps/start-etcd.ts";
-import repair from "#functions/repair.ts";
+import repair from "#functions/repair/repair.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/os/talos/rig.ts";
 import { createLabEtcd } from "#test/lab/talos-etcd.ts";
-import { cluster, endOf } from "./clusters.ts";
-import { machine, tellEverywhere } from "./everywhere.ts";
-import { nothing, startSite } from "./repair/site.ts";
+import { cluster, endOf } from "../../clusters.ts";
+import { machine, tellEverywhere } from "../../everywhere.ts";
+import { nothing, startSite } from "../../repair/site.ts";
 
 function useRole({ ports }: FakeWorld, role: string): void {
   const credential = { ...ports.talos.credential(), roles: [role] };

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { withBudgets } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { detailsOf } from "#functions/operator/screen/run.ts";
-import { traitsById } from "#functions/rules/traits.ts";
-import { startSite } from "#test/functions/readiness/site.ts";
+import { traitsById } from "#functions/shared/rules/traits.ts";
+import { startSite } from "#test/functions/operator/readiness/site.ts";
 
 async function start(options?: Parameters<typeof startSite>[0]) {
   const site = await startSite(options);

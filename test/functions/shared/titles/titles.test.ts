@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { builtinTitles, titleTables } from "#functions/titles/mod.ts";
+import { builtinTitles, titleTables } from "#functions/shared/titles/mod.ts";
 import { root, storedVersions } from "#test/releases/stored.ts";
 
 const namesIn = (text: string, pattern: RegExp): string[] => [...new Set([...text.matchAll(pattern)].map(([, name = ""]) => name))];

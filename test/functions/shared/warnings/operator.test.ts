@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { RefusedError } from "#events";
 import { defineEvent, runFinished, z } from "#functions/mod.ts";
-import { startSite } from "../readiness/site.ts";
-import { own, ping, startWith } from "../supervision/site.ts";
+import { own, ping, startWith } from "../../monitoring/supervision/site.ts";
+import { startSite } from "../../operator/readiness/site.ts";
 
 const inFile = (spec, digest = "first") => ({ ...spec, file: `/own/${spec.id}.ts`, digest });
 

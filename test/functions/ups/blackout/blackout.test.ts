@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { menuItems } from "#adapters/chat/port.ts";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { triggerMistake } from "#config/wire/function-triggers.ts";
-import { type Site, startSite } from "../readiness/site.ts";
-import { startRig } from "../rig.ts";
+import { type Site, startSite } from "../../operator/readiness/site.ts";
+import { startRig } from "../../rig.ts";
 
 const minutes = 60_000;
 const names = ["cp-1", "cp-2", "cp-3", "w-1", "w-2", "w-3"];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isInBlackout, mayBeConfirmed, nextBlackout } from "#functions/blackout/rules/blackout.ts";
+import { isInBlackout, mayBeConfirmed, nextBlackout } from "#functions/shared/rules/blackout.ts";
 
 const minutes = 60_000;
 const now = Date.parse("2026-01-02T00:00:00Z");
