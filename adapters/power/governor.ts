@@ -27,9 +27,15 @@ const lowPriority = new AsyncLocalStorage<true>();
  */
 export const withLowPriority = <T>(work: () => Promise<T>): Promise<T> => lowPriority.run(true, work);
 
-/** @param spacingMs minimum time between the end of one request and the start of the next; default 0 */
-export function createGovernor(options: { machine: string; clock: Clock; spacingMs?: number }, password?: Password): Governor {
-  const { machine, clock, spacingMs = 0 } = options;
+/**
+ * @param spacingMs minimum time between the end of one request and the start of the next; default 0
+ * @param nextTurn waits for the next turn of the event loop. Fake time needs its own, because it would run ahead meanwhile
+ */
+export function createGovernor(
+  options: { machine: string; clock: Clock; spacingMs?: number; nextTurn?: () => Promise<void> },
+  password?: Password,
+): Governor {
+  const { machine, clock, spacingMs = 0, nextTurn = setImmediate } = options;
   const waiting = new Set<() => Promise<void>>();
   const waitingLast = new Set<() => Promise<void>>();
   let serving = false;
@@ -62,7 +68,7 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
       const wait = locked ? 0 : freeAt - clock.mono();
       if (wait > 0) await clock.sleep(wait);
       // An act sends several requests. Let the act that just got its response queue the next one before a low-priority request runs.
-      if (waiting.size === 0) await setImmediate();
+      if (waiting.size === 0) await nextTurn();
       const [next] = waiting.size > 0 ? waiting : waitingLast;
       await next?.();
     }

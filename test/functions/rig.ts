@@ -26,6 +26,7 @@ import {
 } from "#functions/testing/mod.ts";
 import { assemble, guardsOf } from "./assemble.ts";
 import { only, startControllers } from "./controllers.ts";
+import type { SlowDevices } from "./slow-devices.ts";
 
 export { guardsOf };
 
@@ -68,6 +69,8 @@ export async function startRig(
     functions?: readonly FunctionSpec[];
     approvals?: Approvals;
     supplies?: Ports["supplies"];
+    /** Makes the devices take time. Without it, they answer at once. */
+    devices?: SlowDevices;
     policy?: Partial<Policy>;
     written?: Parameters<typeof assemble>[0]["written"];
   },
@@ -78,6 +81,7 @@ export async function startRig(
   // A watcher misses a machine after 40 s. That leaves a test 30 s until the recovery acts, as without one.
   const world = createFakeWorld(clock, { ...(options.watch && { patience: "70s" }), ...options });
   Object.assign(world.policy, options.policy);
+  Object.assign(world.ports, options.devices?.portsOf(world, clock));
   const { functions = builtin } = options;
   const { ports, worker } = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
   const { runtime, runs } = worker;

@@ -11,7 +11,7 @@ const timeoutsMs: Readonly<Record<string, number>> = {
 const probeTimeoutMs = 3000;
 
 /** The signal of a call: an argument, or part of a permit or of its options. */
-function signalIn(args: readonly unknown[]): AbortSignal | undefined {
+export function signalIn(args: readonly unknown[]): AbortSignal | undefined {
   const candidates = args.map((arg) => (typeof arg === "object" && arg !== null && "signal" in arg ? arg.signal : arg));
   return candidates.find((candidate) => candidate instanceof AbortSignal);
 }
