@@ -5,7 +5,7 @@ import { listed, nearest } from "#events";
 import { type Document, isRawMap, type Raw } from "./schema/document.ts";
 import { isPipe, readTrusted } from "./schema/file-access.ts";
 import { type Readings, readMachinesCsv, type Table } from "./schema/machines-csv.ts";
-import type { Finding, Problem } from "./schema/problem.ts";
+import type { ConfigFinding, FileProblem } from "./schema/problem.ts";
 import { absolute, type Environment } from "./schema/secret.ts";
 
 /** The machines as they are written, and the pools that they may need. Secrets are still references. */
@@ -26,12 +26,12 @@ interface ReadInventory {
   readonly inventory: InventoryFile;
   /** The list of machines, or what is written in its place. */
   readonly machines: Raw;
-  readonly problems: readonly Problem[];
-  readonly warnings: readonly Problem[];
+  readonly problems: readonly FileProblem[];
+  readonly warnings: readonly FileProblem[];
   /** The columns of the CSV file that are not read. */
   readonly unread: readonly string[];
   /** Adds its place to a finding about the configuration or a machine. */
-  locate(finding: Finding): Problem;
+  locate(finding: ConfigFinding): FileProblem;
 }
 
 interface From {
@@ -67,7 +67,7 @@ export function readInventory(document: Document, bytes: Uint8Array, from: From)
     };
   }
   const names = isRawMap(machines) ? Object.keys(machines) : [];
-  const renamed: Finding[] = [];
+  const renamed: ConfigFinding[] = [];
   const list = isRawMap(machines)
     ? names.map((name): Raw => {
         const machine = machines[name];
@@ -79,7 +79,7 @@ export function readInventory(document: Document, bytes: Uint8Array, from: From)
         return { ...machine, name };
       })
     : machines;
-  const locate = (finding: Finding): Problem => {
+  const locate = (finding: ConfigFinding): FileProblem => {
     const [first, second, ...rest] = finding.path;
     const name = first === "machines" && typeof second === "number" ? names[second] : undefined;
     return document.locate(name === undefined ? finding : { ...finding, path: ["machines", name, ...rest] });
@@ -99,12 +99,12 @@ export function readInventory(document: Document, bytes: Uint8Array, from: From)
  *
  * @param which in the configuration itself a person sees both lists, so only a name that is close to another one counts
  */
-function unknownPools(machines: Raw, config: Raw, which: "all" | "misspelled"): Finding[] {
+function unknownPools(machines: Raw, config: Raw, which: "all" | "misspelled"): ConfigFinding[] {
   const { defaults, pools } = isRawMap(config) ? config : {};
   const known = isRawMap(pools) ? Object.keys(pools) : [];
   if (known.length === 0 || !Array.isArray(machines)) return [];
   const seen = new Set([...known, "default", isRawMap(defaults) ? defaults.pool : undefined]);
-  const found: Finding[] = [];
+  const found: ConfigFinding[] = [];
   for (const [index, machine] of machines.entries()) {
     const pool = isRawMap(machine) ? machine.pool : undefined;
     if (typeof pool !== "string" || seen.has(pool) || found.length === maxUnknownPools) continue;
@@ -124,7 +124,7 @@ function unknownPools(machines: Raw, config: Raw, which: "all" | "misspelled"): 
 function openTable(given: string, document: Document, from: From): { name: string; content: Uint8Array; table: Table } {
   const path = absolute(given, from);
   const name = /^[~/]/.test(given) ? path : join(dirname(from.file), given);
-  const refused = (problem: Problem) => {
+  const refused = (problem: FileProblem) => {
     return {
       name,
       content: new Uint8Array(),

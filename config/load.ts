@@ -9,7 +9,7 @@ import type { Readings } from "./schema/machines-csv.ts";
 import type { MachineConfig } from "./schema/merge.ts";
 import { foreignPrograms } from "./schema/outlet-programs.ts";
 import { contentProblems, fileProblems, withPaths } from "./schema/paths.ts";
-import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
+import { ConfigError, type ConfigFinding, type FileProblem } from "./schema/problem.ts";
 import { type Config, configSchema } from "./schema/schema.ts";
 import { absolute, type Environment, isReference, readReference, referredFile, Secret } from "./schema/secret.ts";
 import { createTexts } from "./schema/texts.ts";
@@ -35,7 +35,7 @@ export interface LoadedConfig {
   /** The files from which secrets were read. */
   readonly secretFiles: ReadonlySet<string>;
   /** What was read, but may not be meant. */
-  readonly warnings: readonly Problem[];
+  readonly warnings: readonly FileProblem[];
   /** The columns of the CSV file that are not read. */
   readonly unread: readonly string[];
 }
@@ -145,7 +145,7 @@ function parseWith(bytes: Uint8Array, from: Source, readings: Readings): Omit<Lo
   if (document.value === undefined) throw new ConfigError(from.file, document.problems);
   const written = from.instead ? { ...document, value: withInventory(document.value, from.instead) } : document;
   const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, { ...from, readings });
-  const found: Finding[] = [];
+  const found: ConfigFinding[] = [];
   const secretFiles = new Set<string>();
   const refer = (text: string) => {
     if (from.offline && isReference(text)) {
@@ -202,4 +202,4 @@ function withInventory(value: Raw, { machines, pools }: WrittenInventory): Raw {
  */
 export const stateFolder = ({ env, folder }: { env: Environment; folder: string }): string => env.STATE_DIRECTORY?.split(":")[0] || folder;
 
-const place = ({ column, file, line, path }: Problem) => `${file}:${line}:${column} ${path}`;
+const place = ({ column, file, line, path }: FileProblem) => `${file}:${line}:${column} ${path}`;

@@ -25,7 +25,7 @@ export interface OpenResolver extends Resolver {
   close(): void;
 }
 
-interface Entry {
+interface CachedLookup {
   addresses: readonly string[];
   day: number;
   error?: NodeJS.ErrnoException | undefined;
@@ -49,12 +49,12 @@ const askSystem = async (name: string): Promise<string[]> =>
  * most two run at a time: one for the first lookup of a name that a client waits for, and one for all others.
  */
 export function createResolver({ clock, lookup = askSystem, saved, servers = readServers }: ResolverOptions): OpenResolver {
-  const entries = new Map<string, Entry>(Object.entries(saved?.read() ?? {}).map(([name, entry]) => [name, { ...entry }]));
+  const entries = new Map<string, CachedLookup>(Object.entries(saved?.read() ?? {}).map(([name, entry]) => [name, { ...entry }]));
   const lanes = { first: createLane(clock), repeated: createLane(clock) };
   const today = (): number => Math.floor(clock.now() / dayMs);
   let isChanged = false;
 
-  function entryOf(name: string): Entry {
+  function entryOf(name: string): CachedLookup {
     const entry = entries.get(name) ?? { addresses: [], day: today() };
     entries.set(name, entry);
     isChanged ||= entry.day !== today();
@@ -62,7 +62,7 @@ export function createResolver({ clock, lookup = askSystem, saved, servers = rea
     return entry;
   }
 
-  async function ask(name: string, entry: Entry): Promise<void> {
+  async function ask(name: string, entry: CachedLookup): Promise<void> {
     try {
       const addresses = await lookup(name);
       // DNS servers rotate the order.
@@ -74,7 +74,7 @@ export function createResolver({ clock, lookup = askSystem, saved, servers = rea
     }
   }
 
-  const askAgain = (name: string, entry: Entry): Promise<void> => lanes.repeated.add(name, () => ask(name, entry));
+  const askAgain = (name: string, entry: CachedLookup): Promise<void> => lanes.repeated.add(name, () => ask(name, entry));
 
   function save(): boolean {
     if (!isChanged || !saved) return true;

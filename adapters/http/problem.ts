@@ -36,7 +36,7 @@ export function statusOf(error: unknown): number {
 }
 
 /** A serialised problem. */
-interface Problem {
+interface ProblemResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly text: string;
@@ -46,7 +46,7 @@ interface Problem {
  * An error as `application/problem+json` (RFC 9457) with `code`, `detail` and `hint`. An unexpected error reveals no internals: its details
  * belong in the log.
  */
-export function problemOf(error: unknown): Problem {
+export function problemOf(error: unknown): ProblemResponse {
   const status = statusOf(error);
   const known = error instanceof LightsoutError;
   const body = {

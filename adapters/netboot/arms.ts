@@ -13,7 +13,17 @@ import {
   startTimer,
   type Timed,
 } from "#events";
-import { type Arm, type Arms, armName, type Evidence, isArmOf, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
+import {
+  type Arm,
+  type Arms,
+  armName,
+  type BootEvidence,
+  isArmOf,
+  type Offer,
+  type Refusal,
+  type Stage,
+  wipesAfterReading,
+} from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
@@ -50,7 +60,7 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
 
   const noted = (stored: Stored, stage: Stage, detail: string): Stored => ({
     ...stored,
-    evidence: [...stored.evidence, { stage, at: clock.now(), detail } satisfies Evidence].slice(-evidenceKept),
+    evidence: [...stored.evidence, { stage, at: clock.now(), detail } satisfies BootEvidence].slice(-evidenceKept),
   });
   const isOpen = (stored: Stored | undefined): stored is Stored =>
     stored?.state === "armed" && clock.now() < permissionEnd(stored.expires, stored.timer, clock);

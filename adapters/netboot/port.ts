@@ -135,7 +135,7 @@ export type Stage =
   | "consumed"
   | "disarmed";
 
-export interface Evidence {
+export interface BootEvidence {
   readonly stage: Stage;
   /** Milliseconds since the epoch. */
   readonly at: number;
@@ -159,7 +159,7 @@ export interface Arm {
   /** Address at which the started Talos waits for its configuration. */
   readonly talos?: string;
   /** Oldest first; the newest 32. */
-  readonly evidence: readonly Evidence[];
+  readonly evidence: readonly BootEvidence[];
   /** Refused requests: each address and reason once, the newest 8. */
   readonly refused: readonly Refused[];
 }

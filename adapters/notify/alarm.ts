@@ -3,7 +3,7 @@ import { groupingMs, type Item, maxMachines, offersColdStart } from "./grouping.
 import { isWithin, type Notification } from "./notification.ts";
 
 /** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
-interface Problem {
+interface AlarmCause {
   readonly name: string;
   readonly isUrgent: boolean;
   /** Whoever knows one of these expects the problem. */
@@ -14,7 +14,7 @@ interface Problem {
 const forgetAfterMs = 15 * 60_000;
 const maxKnown = 4000;
 /** The offer of a cold start needs an answer, so it rings like a first question. */
-const coldStartOffer: Problem = { name: "cold start", isUrgent: true, follows: [] };
+const coldStartOffer: AlarmCause = { name: "cold start", isUrgent: true, follows: [] };
 
 /** The name in `Matter.known` after a person has said to leave a machine alone. */
 export const leftAlone = (machine: string): string => `left alone ${machine}`;
@@ -47,8 +47,8 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
 }
 
 /** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */
-function problemsOf({ actions = [], hands, id, kind, machines, parts, question, severity }: Item): Problem[] {
-  const named = (isUrgent: boolean): Problem[] => {
+function problemsOf({ actions = [], hands, id, kind, machines, parts, question, severity }: Item): AlarmCause[] {
+  const named = (isUrgent: boolean): AlarmCause[] => {
     const prefix = isUrgent ? "urgent " : "";
     // Failing functions share one entry, and people are notified of each.
     const failing = kind === "function-error" ? actions.filter(({ verb }) => verb === "functions pause") : [];
@@ -56,7 +56,7 @@ function problemsOf({ actions = [], hands, id, kind, machines, parts, question, 
     if (question || machines.length === 0) return [{ name: prefix + (question?.nonce ?? id), isUrgent, follows: [] }];
     const many = `${prefix}many ${id}`;
     if (machines.length > maxMachines) return [{ name: many, isUrgent, follows: [] }];
-    return machines.flatMap((machine): Problem | Problem[] => {
+    return machines.flatMap((machine): AlarmCause | AlarmCause[] => {
       const follows = [many];
       if (traitsOf(kind).followsDecline) follows.push(leftAlone(machine));
       // A failed fan alerts someone who knows of a failed supply, but not someone who has read an event that names no part.

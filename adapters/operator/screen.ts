@@ -123,7 +123,7 @@ export interface QuestionCard {
   readonly steps: readonly StepToCome[];
   /** How long the machine took to go off and come back in its last drill. */
   readonly usualMs?: number | undefined;
-  readonly evidence: readonly Evidence[];
+  readonly evidence: readonly QuestionEvidence[];
   readonly because?: string | undefined;
   readonly rollout?: RolloutTable | undefined;
   /** Every part of the plan that the other fields do not show. */
@@ -131,7 +131,7 @@ export interface QuestionCard {
 }
 
 export type StepToCome = { readonly is: "act" | "look"; readonly what: string };
-export type Evidence = { readonly source: string; readonly says: string; readonly at: number };
+export type QuestionEvidence = { readonly source: string; readonly says: string; readonly at: number };
 
 export interface Upcoming {
   readonly at: number;
@@ -182,7 +182,7 @@ export interface RunDetails extends RunLine {
   readonly toCome: readonly StepToCome[];
   readonly rollout?: RolloutTable | undefined;
   readonly obligations: readonly Obligation[];
-  readonly evidence: readonly Evidence[];
+  readonly evidence: readonly QuestionEvidence[];
   readonly parked?:
     | { readonly step: string; readonly title?: string | undefined; readonly reason: string; readonly undo: readonly string[] }
     | undefined;

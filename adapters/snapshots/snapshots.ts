@@ -2,7 +2,7 @@ import { type Clock, DeviceError, LightsoutError, limitBytes, readAll, TooLongEr
 import type { SnapshotRecord, Snapshots } from "./port.ts";
 import { expired, type Keep } from "./retention.ts";
 import { follow } from "./source.ts";
-import { createVerifier, type Verdict } from "./verify.ts";
+import { createVerifier, type SnapshotVerdict } from "./verify.ts";
 
 /** Storage for named files: a folder or a bucket. Failures are `DeviceError`s with `LO_SNAPSHOT`. */
 export interface SnapshotStorage {
@@ -83,7 +83,7 @@ export function createSnapshots(
     });
     return /^[0-9a-f]{64}/.exec(text.toString("latin1"))?.[0] ?? "";
   }
-  async function readBack(name: string, signal: AbortSignal | undefined): Promise<Verdict> {
+  async function readBack(name: string, signal: AbortSignal | undefined): Promise<SnapshotVerdict> {
     const verifier = createVerifier();
     for await (const chunk of limited(name, follow(storage.read(name, signal), signal).bytes)) verifier.push(chunk);
     return verifier.verdict();

@@ -9,7 +9,7 @@ const boltMagic = 0xed0c_daed;
 const magicAt = 16;
 
 /** What is known about a stream after it has ended. */
-export interface Verdict {
+export interface SnapshotVerdict {
   readonly bytes: number;
   /** Checksum of the whole stream, hexadecimal. */
   readonly sha256: string;
@@ -18,7 +18,7 @@ export interface Verdict {
 }
 
 /** Checks a snapshot while it is streamed, without storing it. `verdict` returns the result at the end. */
-export function createVerifier(): { push(chunk: Uint8Array): void; verdict(): Verdict } {
+export function createVerifier(): { push(chunk: Uint8Array): void; verdict(): SnapshotVerdict } {
   const whole = createHash("sha256");
   const body = createHash("sha256");
   let head = Buffer.alloc(0);

@@ -2,7 +2,7 @@ import type { z } from "zod";
 import { isLoopback } from "#adapters/url-host.ts";
 import { path, section, text } from "#adapters/values.ts";
 import { listen } from "./address.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import type { ScaleConfig } from "./scale.ts";
 
 /** `autoscaler`: where cluster-autoscaler reaches Lightsout. */
@@ -30,7 +30,7 @@ export type AutoscalerConfig = z.output<typeof autoscaler>;
 export const scalerOf = ({ by }: ScaleConfig, configured: AutoscalerConfig | undefined) => by ?? (configured ? "autoscaler" : "lightsout");
 
 /** What cluster-autoscaler cannot work with in the `scale` of a pool. */
-export function scalerProblem(scale: ScaleConfig, configured: AutoscalerConfig | undefined): Finding | undefined {
+export function scalerProblem(scale: ScaleConfig, configured: AutoscalerConfig | undefined): ConfigFinding | undefined {
   if (scalerOf(scale, configured) !== "autoscaler") return undefined;
   if (!configured)
     return { path: ["by"], message: "The key autoscaler is missing", fix: "Set autoscaler: { listen, tls }, or remove this key" };

@@ -4,7 +4,7 @@ import { FileError, orFileError } from "#adapters/files/error.ts";
 import { fileKinds } from "#adapters/files/kinds.ts";
 import { findPasted, type Mistake } from "#adapters/files/yaml.ts";
 import { explainSyntax } from "#adapters/files/yaml-errors.ts";
-import type { Finding, Problem } from "./problem.ts";
+import type { ConfigFinding, FileProblem } from "./problem.ts";
 import { changedToNumber, isSerialKey, isSheetNumber, unquoted, visible } from "./spellings.ts";
 
 /**
@@ -17,9 +17,9 @@ export const isRawMap = (raw: Raw): raw is { [key: string]: Raw } => typeof raw 
 
 export interface Document {
   readonly value: Raw;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly FileProblem[];
   /** Adds the position in the file to a finding: that of its value or key, or of the nearest parent that was written. */
-  locate(finding: Finding): Problem;
+  locate(finding: ConfigFinding): FileProblem;
 }
 
 type Path = readonly (string | number)[];
@@ -31,8 +31,8 @@ const example = fileKinds.configuration.fix;
 /** Parses YAML. Never throws: all errors are in `problems`. Their messages do not quote the text, which may contain secrets. */
 export function readDocument(file: string, bytes: Uint8Array): Document {
   const lines = new LineCounter();
-  const problems: Problem[] = [];
-  const at = (offset: number, path: Path, message: string, fix: string): Problem => {
+  const problems: FileProblem[] = [];
+  const at = (offset: number, path: Path, message: string, fix: string): FileProblem => {
     const { line, col } = lines.linePos(offset);
     return { file, line: Math.max(1, line), column: Math.max(1, col), path: path.join("."), message, fix };
   };
@@ -40,7 +40,7 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
     problems.push(at(...problem));
     return undefined;
   };
-  const nothing = { value: undefined, problems, locate: ({ path, message, fix }: Finding) => at(0, path, message, fix) };
+  const nothing = { value: undefined, problems, locate: ({ path, message, fix }: ConfigFinding) => at(0, path, message, fix) };
 
   const decoded = orFileError(() => decodeText(bytes, "configuration"));
   if (decoded instanceof FileError) {
@@ -164,7 +164,7 @@ function pairOf(node: unknown, name: string | number, targets: ReadonlyMap<Node,
   return undefined;
 }
 
-function offsetOf(root: Node, { path, on }: Finding, targets: ReadonlyMap<Node, Node>): number {
+function offsetOf(root: Node, { path, on }: ConfigFinding, targets: ReadonlyMap<Node, Node>): number {
   let node: Node | undefined = root;
   let offset = startOf(root) ?? 0;
   for (const [index, segment] of path.entries()) {

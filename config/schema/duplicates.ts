@@ -6,7 +6,7 @@ import { isPlaceholderSerial, isPlaceholderUuid, uuidByteOrders } from "#events"
 import { normaliseMac } from "./address.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import type { MachineConfig } from "./merge.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import { macItems } from "./spellings.ts";
 
 const most = 100;
@@ -31,14 +31,14 @@ export function findDuplicates(
   machines: readonly Raw[],
   merged: readonly MachineConfig[],
   lineOf: (path: readonly (string | number)[]) => number,
-): readonly Finding[] {
+): readonly ConfigFinding[] {
   const valuesOf = (index: number) => {
     const machine = machines[index];
     return isRawMap(machine) ? uniqueValues(machine, merged[index], ["machines", index]) : [];
   };
   /** The first machine with each value. */
   const first = new Map<string, number>();
-  const found: Finding[] = [];
+  const found: ConfigFinding[] = [];
   for (const index of machines.keys()) {
     if (found.length >= most) break;
     for (const one of valuesOf(index)) {

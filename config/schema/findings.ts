@@ -2,7 +2,7 @@ import type { z } from "zod";
 import { shown } from "#adapters/values.ts";
 import { nearest } from "#events";
 import { machineDefaults } from "./machine.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 
 const forms: Readonly<Record<string, string>> = {
   object: "a map (indented keys with values)",
@@ -11,8 +11,8 @@ const forms: Readonly<Record<string, string>> = {
 };
 
 /** Converts zod's issues to messages for the person who writes the file. */
-export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] {
-  return error.issues.flatMap((issue): readonly Finding[] => {
+export function findings(error: Pick<z.ZodError, "issues">): readonly ConfigFinding[] {
+  return error.issues.flatMap((issue): readonly ConfigFinding[] => {
     const path = issue.path.filter((segment) => typeof segment !== "symbol");
     switch (issue.code) {
       case "unrecognized_keys":

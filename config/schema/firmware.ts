@@ -3,7 +3,7 @@ import type { DeclaredFirmware, DeclaredVersion } from "#adapters/inventory/port
 import { anyWord, isUrl, named, path, Refused, section, shown, text, value, word } from "#adapters/values.ts";
 import { present } from "#events";
 import { isRawMap, type Raw } from "./document.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 
 const version = text("the version as the BMC reports it", anyWord, (given) =>
   /^(latest|newest|stable)$|^[<>=~^]|\*/i.test(given)
@@ -77,9 +77,9 @@ export function listFirmware(...levels: readonly (z.output<typeof firmware> | un
 }
 
 /** Finds the images that are written as URLs, each once. They are no errors, because earlier releases loaded them. */
-export function imageUrls({ defaults, machines, pools }: { readonly [key: string]: Raw }): Finding[] {
-  const found = new Map<string, Finding>();
-  const visit = (written: Raw, at: Finding["path"]): void => {
+export function imageUrls({ defaults, machines, pools }: { readonly [key: string]: Raw }): ConfigFinding[] {
+  const found = new Map<string, ConfigFinding>();
+  const visit = (written: Raw, at: ConfigFinding["path"]): void => {
     if (Array.isArray(written)) for (const [index, item] of written.entries()) visit(item, [...at, index]);
     if (!isRawMap(written)) return;
     for (const part of ["bios", "bmc"]) {
@@ -89,7 +89,7 @@ export function imageUrls({ defaults, machines, pools }: { readonly [key: string
       found.set(image, { path: [...at, part, "image"], message, fix: "Download the file, and set image to its path" });
     }
   };
-  const levels: (readonly [Raw, Finding["path"]])[] = [
+  const levels: (readonly [Raw, ConfigFinding["path"]])[] = [
     [defaults, ["defaults"]],
     ...Object.entries(isRawMap(pools) ? pools : {}).map(([name, pool]) => [pool, ["pools", name]] as const),
     ...(Array.isArray(machines) ? machines : []).map((machine, index) => [machine, ["machines", index]] as const),

@@ -19,12 +19,12 @@ import {
 import { createRowReader, nameIn, pathOf } from "./csv-rows.ts";
 import { fitsColumns } from "./csv-slipped.ts";
 import { type Document, isRawMap, type Raw } from "./document.ts";
-import type { Problem } from "./problem.ts";
+import type { FileProblem } from "./problem.ts";
 import { isSerialKey, isSheetNumber } from "./spellings.ts";
 
 /** The machines of a CSV file, as if they were a list in YAML. */
 export interface Table extends Document {
-  readonly warnings: readonly Problem[];
+  readonly warnings: readonly FileProblem[];
   /** The names of the columns that are not read. */
   readonly unread: readonly string[];
 }
@@ -83,10 +83,10 @@ export function readMachinesCsv(
 }
 
 function createReports(file: string, text: string) {
-  const problems: Problem[] = [];
-  const byFix = new Map<string, { readonly first: Problem; more: number }>();
+  const problems: FileProblem[] = [];
+  const byFix = new Map<string, { readonly first: FileProblem; more: number }>();
   let lines: LineCounter | undefined;
-  const at = (offset: number, path: string, message: string, fix: string): Problem => {
+  const at = (offset: number, path: string, message: string, fix: string): FileProblem => {
     lines ??= linesOf(text);
     const { line, col } = lines.linePos(offset);
     return { file, line: Math.max(1, line), column: Math.max(1, col), path, message, fix };
@@ -101,7 +101,7 @@ function createReports(file: string, text: string) {
     else if (byFix.size < maxWarnings || fix === overflow) byFix.set(fix, { first: at(offset, path, message, fix), more: 0 });
     else warn(offset, path, "This line has a warning that is not shown", overflow);
   };
-  const warnings = (): Problem[] =>
+  const warnings = (): FileProblem[] =>
     Array.from(byFix.values(), ({ first, more }) =>
       more === 0 ? first : { ...first, message: `${first.message} (and ${more} more like it)` },
     );

@@ -4,7 +4,7 @@ import { type AnyOutlet, outletDrivers, outletKinds } from "#adapters/power/main
 import { choice, section } from "#adapters/values.ts";
 import { present } from "#events";
 import { atOneLevel } from "./bmc.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 
 const forPdu = "Write the PDU's family: apc, apc-rpdu or raritan. For another, write command, and set program to its fence agent";
 
@@ -24,7 +24,7 @@ const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
 );
 
 const entry = section({ kind, ...keys });
-type Entry = Readonly<Record<string, unknown>> & z.output<typeof entry>;
+type OutletEntry = Readonly<Record<string, unknown>> & z.output<typeof entry>;
 
 /** `mains` as written, of a machine, of a pool and in `defaults`: one entry or a list. */
 export const writtenMains = z.union([entry, z.array(entry).min(1)]);
@@ -39,12 +39,12 @@ type Written = z.output<typeof writtenMains> | undefined;
 export function completeMains(
   written: Written,
   inherited: readonly Written[],
-  report: (finding: Finding) => void,
+  report: (finding: ConfigFinding) => void,
 ): readonly AnyOutlet[] | undefined {
   if (written === undefined) return undefined;
-  const shared: readonly Entry[] = inherited.flatMap((level) => level ?? []);
-  const outlets = [written].flat().map((own: Entry, index) => {
-    let merged: Entry = present(own);
+  const shared: readonly OutletEntry[] = inherited.flatMap((level) => level ?? []);
+  const outlets = [written].flat().map((own: OutletEntry, index) => {
+    let merged: OutletEntry = present(own);
     for (const other of shared) if (agree(merged, other)) merged = withInherited(merged, other);
     if (merged.kind !== undefined && "tlsPort" in outletDrivers[merged.kind]) {
       // A `tls` for all kinds is meant for those that need one. It must not turn on HTTPS for a plug.
@@ -58,15 +58,15 @@ export function completeMains(
 }
 
 /** `options` are inherited one by one. */
-function withInherited(own: Entry, other: Entry): Entry {
+function withInherited(own: OutletEntry, other: OutletEntry): OutletEntry {
   const options = own.options && other.options ? { options: { ...other.options, ...own.options } } : {};
   return { ...present(other), ...own, ...options };
 }
 
-const agree = (one: Entry, other: Entry) =>
+const agree = (one: OutletEntry, other: OutletEntry) =>
   ["kind", "address", "program"].every((key) => one[key] === undefined || other[key] === undefined || one[key] === other[key]);
 
-function complete(merged: Entry, own: Entry, report: (finding: Finding) => void): AnyOutlet | undefined {
+function complete(merged: OutletEntry, own: OutletEntry, report: (finding: ConfigFinding) => void): AnyOutlet | undefined {
   const lacks = (key: string) => {
     report({ path: [], message: `The key ${key} is missing`, fix: `Set mains.${key} here, in the pool or in defaults` });
     return undefined;

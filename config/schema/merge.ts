@@ -12,7 +12,7 @@ import { listFirmware } from "./firmware.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import type { TalosConfig } from "./talos.ts";
 import { type MachineTalos, mergeTalos } from "./talos-merge.ts";
 
@@ -77,7 +77,7 @@ export const usualPatience: Duration = "5m";
 const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
 
 /** Merges a machine with the values of its pool, then of `defaults`, then the built-in defaults. The most specific value wins. */
-export function mergeMachine(written: WrittenMachine, above: Inherited, report: (finding: Finding) => void): MachineConfig {
+export function mergeMachine(written: WrittenMachine, above: Inherited, report: (finding: ConfigFinding) => void): MachineConfig {
   const { defaults, pool: shared } = above;
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;

@@ -2,7 +2,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { shellWord } from "#events";
 import { isRawMap, type Raw } from "./document.ts";
 import type { AccessTrouble } from "./file-access.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 
 // Checks the programs of `command` outlets, which run with Lightsout's rights.
 
@@ -25,7 +25,7 @@ export function unrunnable(path: string): AccessTrouble | undefined {
  *
  * @param own the configuration file; @param used the same with the machines and pools that are used
  */
-export function foreignPrograms(own: Raw, used: Raw): Finding[] {
+export function foreignPrograms(own: Raw, used: Raw): ConfigFinding[] {
   const trusted = new Set(Array.from(programKeysIn(own), ({ setting }) => setting));
   const message = "A program and its options can be set only in the configuration file";
   const fix = "Move it to mains in a pool or in defaults";
@@ -35,7 +35,7 @@ export function foreignPrograms(own: Raw, used: Raw): Finding[] {
 const entriesOf = (raw: Raw): [string | number, Raw][] =>
   Array.isArray(raw) ? [...raw.entries()] : isRawMap(raw) ? Object.entries(raw) : [];
 
-function* programKeysIn(config: Raw): Generator<{ readonly path: Finding["path"]; readonly setting: string }> {
+function* programKeysIn(config: Raw): Generator<{ readonly path: ConfigFinding["path"]; readonly setting: string }> {
   const { defaults, machines, pools } = isRawMap(config) ? config : {};
   const levels = [
     { at: ["defaults"], level: defaults },

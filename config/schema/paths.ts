@@ -12,7 +12,7 @@ import { type AccessTrouble, writableByOthers, writableInside } from "./file-acc
 import { withImagePaths } from "./firmware.ts";
 import type { ApiTls } from "./http.ts";
 import { unrunnable } from "./outlet-programs.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import type { Config } from "./schema.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
 import type { MachineTalos } from "./talos-merge.ts";
@@ -190,8 +190,8 @@ export function namedFiles(config: Config): readonly NamedFile[] {
 }
 
 /** Reports files that the configuration names if they are required at the start but missing, or if other users can change them. */
-export function fileProblems(config: Config): readonly Finding[] {
-  return namedFiles(config).flatMap(({ at, flaw, kind, needed, path, what, writers }): Finding[] => {
+export function fileProblems(config: Config): readonly ConfigFinding[] {
+  return namedFiles(config).flatMap(({ at, flaw, kind, needed, path, what, writers }): ConfigFinding[] => {
     if (needed === "start" && !isThere(path, kind)) {
       const fix = "Correct the path; it is relative to the folder of this file";
       return [{ path: at, message: `${path} is not a readable ${kind}`, fix }];
@@ -202,8 +202,8 @@ export function fileProblems(config: Config): readonly Finding[] {
 }
 
 /** Reports only what is wrong inside the named files that are here. */
-export function contentProblems(config: Config): readonly Finding[] {
-  return namedFiles(config).flatMap(({ at, flaw, kind, path, what }): Finding[] => {
+export function contentProblems(config: Config): readonly ConfigFinding[] {
+  return namedFiles(config).flatMap(({ at, flaw, kind, path, what }): ConfigFinding[] => {
     const trouble = flaw && isThere(path, kind) && flaw(path);
     return trouble ? [{ path: at, message: `${what}: ${trouble.message}`, fix: trouble.fix }] : [];
   });

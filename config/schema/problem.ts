@@ -1,7 +1,7 @@
 import { LightsoutError } from "#events";
 
 /** One thing that is wrong with a configuration file. `line` and `column` start at 1. */
-export interface Problem {
+export interface FileProblem {
   readonly file: string;
   readonly line: number;
   readonly column: number;
@@ -14,7 +14,7 @@ export interface Problem {
 }
 
 /** A problem before its line and column are known. */
-export interface Finding {
+export interface ConfigFinding {
   readonly path: readonly (string | number)[];
   readonly message: string;
   readonly fix: string;
@@ -27,10 +27,10 @@ const listed = 25;
 /** The configuration cannot be used. Carries every problem found, in the order of the file; nothing was started. */
 export class ConfigError extends LightsoutError {
   override readonly name = "ConfigError";
-  readonly problems: readonly Problem[];
-  constructor(file: string, problems: readonly Problem[]) {
+  readonly problems: readonly FileProblem[];
+  constructor(file: string, problems: readonly FileProblem[]) {
     // Problems in the configuration are listed before problems in its CSV file.
-    const order = (one: Problem) => (one.file === file ? 0 : 1);
+    const order = (one: FileProblem) => (one.file === file ? 0 : 1);
     const sorted = [...problems].sort((a, b) => order(a) - order(b) || a.line - b.line || a.column - b.column);
     const where = sorted[0] && order(sorted[0]) === 1 ? sorted[0].file : file;
     const more = sorted.length > listed ? [`  … and at least ${sorted.length - listed} more`] : [];
@@ -47,7 +47,7 @@ export class ConfigError extends LightsoutError {
 }
 
 /** A problem with its place, and without its fix. */
-export const placed = ({ file, line, column, path, message }: Problem): string =>
+export const placed = ({ file, line, column, path, message }: FileProblem): string =>
   `${file}:${line}:${column} ${path === "" ? "" : `${path}: `}${message}`;
 
-const line = (problem: Problem): string => `  ${placed(problem)}\n    → ${problem.fix}`;
+const line = (problem: FileProblem): string => `  ${placed(problem)}\n    → ${problem.fix}`;

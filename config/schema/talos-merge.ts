@@ -1,7 +1,7 @@
 import type { Role } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
 import { LightsoutError, present } from "#events";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import { type KnownSchematic, schematicOf } from "./schematic.ts";
 import type { SharedTalos, TalosConfig, WrittenTalos } from "./talos.ts";
 
@@ -26,7 +26,7 @@ export interface MachineTalos extends Declared {
   readonly namedDefaults?: readonly ("arch" | "registry" | "secureBoot")[];
 }
 
-type Report = (finding: Omit<Finding, "path"> & { path: string[] }) => void;
+type Report = (finding: Omit<ConfigFinding, "path"> & { path: string[] }) => void;
 
 /**
  * Merges the `talos` settings of one machine. The most specific value wins; `schematic`, `extensions` and `installer` count as one value. Patches and

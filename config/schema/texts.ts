@@ -1,7 +1,7 @@
 import { shown } from "#adapters/values.ts";
 import { nearest } from "#events";
 import { isRawMap, type Raw } from "./document.ts";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 import { isReference, type Referenced, Secret } from "./secret.ts";
 
 type Path = readonly (string | number)[];
@@ -48,7 +48,7 @@ export const asWritten = (text: string): string => text.replace(anyAbsent, "<$1>
  * @param refer reads the secret that a text refers to, and returns `undefined` for any other text
  * @param found gets everything that is wrong with a text
  */
-export function createTexts(written: Raw, refer: (text: string) => Referenced | undefined, found: Finding[]): Texts {
+export function createTexts(written: Raw, refer: (text: string) => Referenced | undefined, found: ConfigFinding[]): Texts {
   const { defaults, pools, machines: listed, ...rest } = isRawMap(written) ? written : {};
   const machines = Array.isArray(listed) ? listed : [];
   const usualPool = (isRawMap(defaults) && defaults.pool) || "default";

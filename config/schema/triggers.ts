@@ -3,7 +3,7 @@ import { pin } from "#adapters/power/tls.ts";
 import { dataProblems, remoteDataProblems } from "#adapters/triggers/rules.ts";
 import { anyWord, baseUrl, like, named, path, Refused, secret, section, shown, text, user, value } from "#adapters/values.ts";
 import { type EventDefinition, nearest } from "#events";
-import type { Finding } from "./problem.ts";
+import type { ConfigFinding } from "./problem.ts";
 
 const labelForm = /^[A-Za-z_]\w*$/;
 const label = value(
@@ -80,9 +80,9 @@ export interface TriggersConfig {
 }
 
 /** Finds the events in rules and webhooks that do not exist or that no other program may send, and rules whose data does not fit. */
-export function eventProblems(config: TriggersConfig, events: readonly EventDefinition[]): Finding[] {
+export function eventProblems(config: TriggersConfig, events: readonly EventDefinition[]): ConfigFinding[] {
   const hints = new Map(events.filter(({ origin }) => origin === "external").map((one) => [one.type, one]));
-  const noHint = (path: Finding["path"], type: string): Finding => {
+  const noHint = (path: ConfigFinding["path"], type: string): ConfigFinding => {
     const choose = `Write ${[...hints.keys()].join(", ")}, or an event of your own functions with origin: "external"`;
     if (events.some((one) => one.type === type)) return { path, message: `External programs may not send ${type}`, fix: choose };
     const near = nearest(type, hints.keys(), 1)[0];
@@ -99,15 +99,15 @@ export function eventProblems(config: TriggersConfig, events: readonly EventDefi
   return [...ofRules, ...ofSenders];
 }
 
-const invalidRule = (name: string, event: string, problem: string): Finding => ({
+const invalidRule = (name: string, event: string, problem: string): ConfigFinding => ({
   path: ["alertmanager", "alerts", name],
   message: `This rule does not produce a valid ${event}: ${problem}`,
   fix: "Set the event's fields in data; see docs/reference/events.md",
 });
 
 /** Finds rules whose data does not fit a schema in another process. A function that is unavailable is reported by itself. */
-export async function remoteEventProblems(config: TriggersConfig, events: readonly EventDefinition[]): Promise<Finding[]> {
-  const found: Finding[] = [];
+export async function remoteEventProblems(config: TriggersConfig, events: readonly EventDefinition[]): Promise<ConfigFinding[]> {
+  const found: ConfigFinding[] = [];
   for (const [name, rule] of Object.entries(config.alertmanager?.alerts ?? {})) {
     const event = events.find(({ remote, type }) => remote && type === rule.event);
     const problems = event ? await remoteDataProblems(rule, event).catch(() => []) : [];

@@ -21,7 +21,7 @@ import {
   systemClock,
   type Worker,
 } from "#events";
-import type { Finding } from "../schema/problem.ts";
+import type { ConfigFinding } from "../schema/problem.ts";
 import { eventProblems, remoteEventProblems, type TriggersConfig } from "../schema/triggers.ts";
 import { ingressName } from "./ingress.ts";
 
@@ -34,7 +34,7 @@ interface Site {
 const leastKeyBytes = 24;
 
 /** What is wrong with rules and senders, once the site's own events and the secrets are known. */
-export function triggerProblems(config: TriggersConfig, events: readonly EventDefinition[]): Finding[] {
+export function triggerProblems(config: TriggersConfig, events: readonly EventDefinition[]): ConfigFinding[] {
   const keys = Object.entries(config.webhooks ?? {}).map(([name, { secret }]) => ({ name, key: webhookKey(secret) }));
   const ofSecrets = keys.flatMap(({ key, name }) => {
     const about = { path: ["webhooks", name, "secret"], fix: 'Create one with: echo "whsec_$(openssl rand -base64 32)"' };
@@ -46,7 +46,7 @@ export function triggerProblems(config: TriggersConfig, events: readonly EventDe
   return [...eventProblems(config, events), ...ofSecrets];
 }
 
-const refusal = ({ fix, message, path }: Finding): LightsoutError =>
+const refusal = ({ fix, message, path }: ConfigFinding): LightsoutError =>
   new LightsoutError("LO_CONFIG", `${path.join(".")}: ${message}`, { hint: fix });
 
 /** Checks the rules against the schemas of the site's own events. If an event is unknown while a file cannot be loaded, throws that file's error. */

@@ -1,9 +1,9 @@
 import {
   type Arm,
   armName,
+  type BootEvidence,
   type BootProfile,
   type BootWay,
-  type Evidence,
   isArmOf,
   type Netboot,
   type Stage,
@@ -51,7 +51,7 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
     return arms.get(machine);
   };
   const note = (arm: Arm, stage: Stage, detail: string, change: Partial<Arm> = {}): Arm => {
-    const evidence: readonly Evidence[] = [...arm.evidence, { stage, at: timeline.date(), detail }].slice(-32);
+    const evidence: readonly BootEvidence[] = [...arm.evidence, { stage, at: timeline.date(), detail }].slice(-32);
     const next = { ...arm, ...change, evidence };
     arms.set(arm.machine, next);
     return next;

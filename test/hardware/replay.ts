@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { fields, text } from "#adapters/power/fields.ts";
 import { checkTitles, type Transcript, type TranscriptStep } from "#adapters/power/transcript.ts";
-import { type Finding, runCheck } from "#config/commands/hardware-test/checks.ts";
+import { type HardwareFinding, runCheck } from "#config/commands/hardware-test/checks.ts";
 import { sameUuid } from "#events";
 import { replayedDevices } from "./devices.ts";
 import { createTimeline } from "./timeline.ts";
@@ -33,10 +33,10 @@ export async function replay(transcript: Transcript): Promise<string[]> {
   return differences;
 }
 
-const describe = ({ expected, result }: Pick<Finding, "result" | "expected">): string =>
+const describe = ({ expected, result }: Pick<HardwareFinding, "result" | "expected">): string =>
   `${result} ${JSON.stringify(expected) ?? ""}`.trim();
 
-function agree(step: TranscriptStep, { expected: read, result }: Finding): boolean {
+function agree(step: TranscriptStep, { expected: read, result }: HardwareFinding): boolean {
   // A stand-in for a UUID may look likelier in another byte order.
   const isSameUuid = sameUuid(text(read, "uuid") ?? "", text(step.expected, "uuid") ?? "");
   const value = isSameUuid ? { ...fields(read), uuid: text(step.expected, "uuid") } : read;

@@ -111,10 +111,10 @@ function createObjects(call: Call) {
  * that. `extra`: fewer machines would do. `wrong`: a machine got no pod. `told`: a pod stayed pending that a sleeper could run, and a
  * person is told. `none`: the same, and nobody is told.
  */
-export type Verdict = "agree" | "late" | "extra" | "wrong" | "told" | "none";
+export type PlannerVerdict = "agree" | "late" | "extra" | "wrong" | "told" | "none";
 
 /** Lets the planner wake what it likes for a case, and then wakes the other sleepers to see what else the scheduler could place. */
-export async function play(it: Case, call: Call, scheduling: Scheduling): Promise<{ verdict: Verdict; story: string }> {
+export async function play(it: Case, call: Call, scheduling: Scheduling): Promise<{ verdict: PlannerVerdict; story: string }> {
   const { clear, create, open, remove, settle } = createObjects(call);
   const { asleep, awake = [], objects = [] } = it;
   const load = () => scheduling.seen() ?? expect.unreachable();
@@ -163,7 +163,7 @@ export async function play(it: Case, call: Call, scheduling: Scheduling): Promis
   const atBest = waiting.size > 0 && others.length > 0 ? await wake(others) : placed;
   const missed = atBest.filter((pod) => nodeOf(pod) && waiting.has(nameOf(pod))).map(nameOf);
 
-  const verdicts: [Verdict, unknown][] = [
+  const verdicts: [PlannerVerdict, unknown][] = [
     ["none", missed.some((name) => waiting.get(name)?.reason !== "stopped")],
     ["told", missed.length > 0],
     ["wrong", fleet.woken.some((name) => !placed.map(nodeOf).includes(name))],

@@ -16,14 +16,14 @@ export interface StoryResult {
   /** The steps of the run, in order. */
   readonly steps: readonly string[];
   /** The state of the machines after the run. */
-  readonly evidence: readonly Evidence[];
+  readonly evidence: readonly UpgradeEvidence[];
   /** How long at least one machine was powering off, booting or installing. */
   readonly hardwareMs: number;
   /** The rest of the time from the approval to the end. */
   readonly wasteMs: number;
 }
 
-interface Evidence {
+interface UpgradeEvidence {
   readonly machine: string;
   readonly version: string;
   readonly bootIdChanged: boolean;
@@ -38,11 +38,12 @@ interface Plan {
   readonly machines: (lab: Lab) => readonly string[];
   readonly says: string;
   /** Whether a machine is in the expected state. */
-  readonly as: (seen: Evidence, lab: Lab) => boolean;
+  readonly as: (seen: UpgradeEvidence, lab: Lab) => boolean;
 }
 
 const to = "v1.14.0";
-const serves = ({ machine, ready, schedulable, gpus }: Evidence, { rack }: Lab) => ready && schedulable && gpus === rack.host(machine).gpus;
+const serves = ({ machine, ready, schedulable, gpus }: UpgradeEvidence, { rack }: Lab) =>
+  ready && schedulable && gpus === rack.host(machine).gpus;
 
 const plans: Readonly<Record<Story, Plan>> = {
   upgrade: {
@@ -135,7 +136,7 @@ export async function followAndApprove(id: string, lab: Lab): Promise<{ entries:
   return { entries, hardwareMs };
 }
 
-async function seenOf(machine: string, bootId: string | undefined, { rack, lightsout }: Lab): Promise<Evidence> {
+async function seenOf(machine: string, bootId: string | undefined, { rack, lightsout }: Lab): Promise<UpgradeEvidence> {
   const host = rack.host(machine);
   const node = await lightsout.ports.cluster.node(machine);
   return {

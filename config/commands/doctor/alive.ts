@@ -1,12 +1,12 @@
 import { probeAlive } from "#adapters/os/alive.ts";
 import { driverAtMachine } from "../../schema/bmc.ts";
 import type { MachineConfig } from "../../schema/schema.ts";
-import { broken, type Finding, ok, warning } from "./check.ts";
+import { broken, type DoctorFinding, ok, warning } from "./check.ts";
 
 const name = "sign of life";
 
 /** Checks that something can prove the return of a machine. */
-export async function checkAlive({ alive, bmc }: MachineConfig, hasCluster: boolean): Promise<Finding[]> {
+export async function checkAlive({ alive, bmc }: MachineConfig, hasCluster: boolean): Promise<DoctorFinding[]> {
   if (hasCluster)
     return alive === undefined
       ? []

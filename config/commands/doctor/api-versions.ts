@@ -1,12 +1,12 @@
 import type { FunctionSpec } from "#events";
 import { countUnclearResults, guessedOldResult } from "#functions/shared/define/compat/old-result.ts";
 import { readSources } from "../../wire/function-sources.ts";
-import { type Finding, ok, warning } from "./check.ts";
+import { type DoctorFinding, ok, warning } from "./check.ts";
 
 const name = "API version";
 
 /** Names each guess about a site's function that declares no API version. A function without acts needs no guess. */
-export function checkApiVersion(spec: FunctionSpec): Finding[] {
+export function checkApiVersion(spec: FunctionSpec): DoctorFinding[] {
   const { acts, apiVersion, file, gatesEarly, id } = spec;
   if (apiVersion || file === undefined || acts.length === 0) return [];
   const oldHandler = guessedOldResult(spec);

@@ -3,10 +3,10 @@ import { listed } from "#events";
 import { type AutoscalerConfig, scalerOf } from "../../schema/autoscaler.ts";
 import type { Config } from "../../schema/schema.ts";
 import { readMutualTls } from "../../wire/autoscaler-tls.ts";
-import { broken, type Finding, judgeExpiry, ok, warning } from "./check.ts";
+import { broken, type DoctorFinding, judgeExpiry, ok, warning } from "./check.ts";
 
 /** Checks the certificates for cluster-autoscaler, and the pools that it scales. */
-export async function checkAutoscaler({ autoscaler, machines, scale }: Config, now: number): Promise<readonly Finding[]> {
+export async function checkAutoscaler({ autoscaler, machines, scale }: Config, now: number): Promise<readonly DoctorFinding[]> {
   if (!autoscaler) return [];
   const byPool = Map.groupBy(machines, ({ pool }) => pool);
   const pools = Object.entries(scale).flatMap(([name, written]) => {
@@ -20,7 +20,7 @@ export async function checkAutoscaler({ autoscaler, machines, scale }: Config, n
   return [...(await checkTls(autoscaler, now).catch((error: unknown) => [broken("TLS", error)])), ...pools];
 }
 
-async function checkTls({ tls }: AutoscalerConfig, now: number): Promise<Finding[]> {
+async function checkTls({ tls }: AutoscalerConfig, now: number): Promise<DoctorFinding[]> {
   if (!tls) return [warning("TLS", "every user of this host can wake machines and put them to sleep", "Set autoscaler.tls")];
   const texts = await readMutualTls(tls);
   return (["cert", "ca"] as const).map((part) =>

@@ -5,11 +5,11 @@ import { isLoopback } from "#adapters/url-host.ts";
 import { UnsupportedError } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { destinationsOf, prepareReceiver, receiverUrl } from "../../wire/bmc-events.ts";
-import { type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, judgeExpiry, ok, warning } from "./check.ts";
 import { bindable, listenHint } from "./server.ts";
 
 /** Checks the key, the certificate and the address of the receiver. */
-export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: number): Promise<Finding[]> {
+export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: number): Promise<DoctorFinding[]> {
   if (!bmcEvents) return [];
   const { listen, tls, url } = bmcEvents;
   const { validToDate } = new X509Certificate((await prepareReceiver(bmcEvents)).cert);
@@ -27,7 +27,7 @@ export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: n
 }
 
 /** Checks the subscription of one BMC. Only reads. */
-export type SubscriptionCheck = (power: Power, signal: AbortSignal) => Promise<Finding[]>;
+export type SubscriptionCheck = (power: Power, signal: AbortSignal) => Promise<DoctorFinding[]>;
 
 /**
  * Creates the check for the BMCs of a configuration.

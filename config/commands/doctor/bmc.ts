@@ -7,13 +7,17 @@ import { waysOf } from "#functions/shared/rules/ways.ts";
 import type { MachineConfig } from "../../schema/schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";
 import { type BmcContext, checkCertificate, unanswered } from "./certificate.ts";
-import { broken, type Finding, failure, findings, judgeClock, ok, tryWithin, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, findings, judgeClock, ok, tryWithin, warning } from "./check.ts";
 
 /** The result if there is no certificate to check. */
 const noCertificate = { findings: [], trusted: true };
 
 /** Checks a machine's BMC: certificate, login, power, identity, abilities, account and events. Only reads. */
-export async function checkBmc(machine: MachineConfig, context: BmcContext, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
+export async function checkBmc(
+  machine: MachineConfig,
+  context: BmcContext,
+  checkEvents: SubscriptionCheck,
+): Promise<readonly DoctorFinding[]> {
   const { bmc, name } = machine;
   if (!bmc && machine.mains) return [ok("BMC", "none: power is controlled through its outlets")];
   if (!bmc) return [ok("BMC", "none: Lightsout monitors, cordons and drains this machine, but asks you to power it on or off")];
@@ -38,7 +42,7 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
       warning("encryption", "plain HTTP: others on the network can read the password", "Enable HTTPS on the BMC, and remove tls.plain"),
     );
 
-  const read = async <T>(what: string, work: (signal: AbortSignal) => Promise<T>, judge: (value: T) => readonly Finding[]) => {
+  const read = async <T>(what: string, work: (signal: AbortSignal) => Promise<T>, judge: (value: T) => readonly DoctorFinding[]) => {
     const done = await tryWithin(withinMs, work);
     found.push(...("found" in done ? judge(done.found) : [broken(what, done.error)]));
   };
@@ -63,7 +67,7 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
   return [...certificate.findings, ...found, ...(await findings("events", withinMs, (signal) => checkEvents(powers.of(name), signal)))];
 }
 
-function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
+function checkIdentity(machine: MachineConfig, identity: BmcIdentity): DoctorFinding {
   const { configured, firmware, manufacturer, model, serial, uuids } = identity;
   if (configured !== undefined) {
     const seen = `the device does not report the identity of ${configured}: run a drill to verify that it is ${machine.name}`;
@@ -94,7 +98,7 @@ function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
     : failure("identity", seen, "Correct the BMC's address, or uuid and serial of this machine");
 }
 
-function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>): Finding {
+function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>): DoctorFinding {
   const seen = waysOf({ bmc: { kind, address } }, { can: has }).map(wayText).join();
   // A capability that no device of this kind has is not a fault.
   const lacks = (["on", "off"] as const).filter((one) => !has.has(one) && drivers[kind].can.includes(one));
@@ -106,7 +110,7 @@ function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>)
   );
 }
 
-function checkAbout(user: string | undefined, { account, checks = [], clock }: BmcAbout, now: number): readonly Finding[] {
+function checkAbout(user: string | undefined, { account, checks = [], clock }: BmcAbout, now: number): readonly DoctorFinding[] {
   return [
     ...(user === undefined ? [] : [checkAccount(user, account)]),
     ...checks,
@@ -115,7 +119,7 @@ function checkAbout(user: string | undefined, { account, checks = [], clock }: B
 }
 
 /** The boot server refuses a machine that boots from a card that `macs` lacks. */
-function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reported }: BmcAbout): readonly Finding[] {
+function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reported }: BmcAbout): readonly DoctorFinding[] {
   const todo = `Remove it from the macs of ${name}`;
   const links = macs.filter((mac) => linkMacs.includes(mac));
   if (links.length > 0)
@@ -125,7 +129,7 @@ function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reporte
   return [warning("macs", `the inventory has ${macs.join(", ")}, but the BMC reports ${reported.join(", ")}`, fix)];
 }
 
-function checkAccount(user: string, account: BmcAbout["account"]): Finding {
+function checkAccount(user: string, account: BmcAbout["account"]): DoctorFinding {
   if (!account) return ok("account", `the BMC does not let ${user} read its own permissions`);
   const { may, needs, role } = account;
   const is = `${user} is ${role}`;

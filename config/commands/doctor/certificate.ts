@@ -5,7 +5,7 @@ import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
 import type { OpenPowers } from "../../wire/powers.ts";
 import { driverOf, probe } from "../init/probe.ts";
-import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
 type WithTls = Extract<AnyBmc, { readonly tls: unknown }>;
 
@@ -29,7 +29,7 @@ export async function checkCertificate(
   name: string,
   bmc: WithTls,
   context: Pick<BmcContext, "now" | "pinned" | "saw" | "withinMs">,
-): Promise<{ readonly findings: readonly Finding[]; readonly trusted: boolean }> {
+): Promise<{ readonly findings: readonly DoctorFinding[]; readonly trusted: boolean }> {
   const { address: host, tls } = bmc;
   const { legacy } = tls;
   const fetched = await tryWithin(context.withinMs, (signal) =>
@@ -69,7 +69,7 @@ export async function checkCertificate(
 const unread = "Set LIGHTSOUT_TOKEN so that doctor can query the running Lightsout, retry when the store is available, or set bmc.tls.pin";
 
 /** A pinned certificate is accepted after its expiry date too, so an expired one is only a warning. */
-function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): readonly Finding[] {
+function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): readonly DoctorFinding[] {
   const expiry = judgeExpiry(
     "certificate",
     "it",
@@ -82,7 +82,7 @@ function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): read
 }
 
 /** Reports why a BMC did not answer as configured. If it speaks another protocol, says which one. */
-export async function unanswered({ address, kind, port }: AnyBmc, error: unknown, withinMs: number): Promise<Finding> {
+export async function unanswered({ address, kind, port }: AnyBmc, error: unknown, withinMs: number): Promise<DoctorFinding> {
   const finding = broken("BMC", error);
   const answered = error instanceof DeviceError && !["LO_BMC_UNREACHABLE", "LO_BMC_PROTOCOL", "LO_BMC_TIMEOUT"].includes(error.code);
   if (answered) return finding;

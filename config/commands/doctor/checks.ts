@@ -4,14 +4,14 @@ import type { KubernetesCluster, Permission } from "#adapters/cluster/kubernetes
 import { describePermission, jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";
 import { shellWord } from "#events";
 import type { Config } from "../../schema/schema.ts";
-import { broken, type Finding, failure, ok, tryWithin } from "./check.ts";
+import { broken, type DoctorFinding, failure, ok, tryWithin } from "./check.ts";
 
 /** Whether Lightsout may read what the conditions of `checks:` read, and create their Jobs. It runs no check. */
-export async function checkRightsOfChecks({ machines }: Config, cluster: KubernetesCluster, withinMs: number): Promise<Finding[]> {
+export async function checkRightsOfChecks({ machines }: Config, cluster: KubernetesCluster, withinMs: number): Promise<DoctorFinding[]> {
   const needOf = (check: Check) =>
     JSON.stringify([check.name, isJobCheck(check) ? check.job : [check.objects.apiVersion, check.objects.kind, check.objects.namespace]]);
   const distinct = new Map(machines.flatMap(({ checks = [] }) => checks).map((check) => [needOf(check), check]));
-  const findings: Finding[] = [];
+  const findings: DoctorFinding[] = [];
   for (const check of distinct.values()) {
     const what = `check ${check.name}`;
     const judged = await tryWithin(withinMs, (signal) => judge(what, check, cluster, signal));
@@ -20,7 +20,7 @@ export async function checkRightsOfChecks({ machines }: Config, cluster: Kuberne
   return findings;
 }
 
-async function judge(what: string, check: Check, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
+async function judge(what: string, check: Check, cluster: KubernetesCluster, signal: AbortSignal): Promise<DoctorFinding> {
   const granted = async (needed: readonly Permission[], todo: string) => {
     const answers = await Promise.all(needed.map((one) => cluster.may(one, signal)));
     const lacking = needed.filter((_, index) => !answers[index]).map(describePermission);

@@ -17,7 +17,7 @@ import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-events.ts";
 import type { BmcContext } from "./certificate.ts";
-import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
+import { broken, type DoctorFinding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
 import { checkDependencies } from "./dependencies.ts";
@@ -63,7 +63,7 @@ export interface DoctorOptions {
 /** How many machines are checked at the same time. A silent BMC takes half a minute, and a hall may have a hundred of them. */
 const atOnce = 64;
 
-const host: readonly Finding[] = [
+const host: readonly DoctorFinding[] = [
   ok("Node.js", `${process.versions.node}, at ${process.execPath}`),
   ok("Lightsout", `docs/, deploy/ and config/example.yaml are in ${packageFolder}`),
 ];
@@ -75,7 +75,7 @@ const host: readonly Finding[] = [
  */
 export async function doctor(options: DoctorOptions): Promise<readonly Check[]> {
   const { env, listen, resolver = noResolver(), withinMs = 30_000, now = () => systemClock.now() } = options;
-  const of = (subject: string, found: readonly Finding[]): readonly Check[] => found.map((finding) => ({ subject, ...finding }));
+  const of = (subject: string, found: readonly DoctorFinding[]): readonly Check[] => found.map((finding) => ({ subject, ...finding }));
   const read = readConfig(options.config, env);
   if ("checks" in read) return [...read.checks, ...of("this host", host)];
   const { config } = read;
@@ -175,13 +175,13 @@ async function checkMachines(
     pinned: ReadonlyMap<string, string> | undefined;
     cluster: ClusterSeen;
     addressOf: NonNullable<DoctorOptions["osAddress"]>;
-    sleepers: ReadonlyMap<string, Finding>;
+    sleepers: ReadonlyMap<string, DoctorFinding>;
     events: SubscriptionCheck;
     talos: TalosSeen["talos"];
     withinMs: number;
     now: () => number;
   },
-): Promise<readonly { readonly name: string; readonly found: readonly Finding[] }[]> {
+): Promise<readonly { readonly name: string; readonly found: readonly DoctorFinding[] }[]> {
   const { cluster, now, pinned, talos, withinMs } = context;
   const seen = new Map<string, string>();
   // Only send the password to a BMC that shows the certificate that was just checked. Nothing is stored.
@@ -199,7 +199,7 @@ async function checkMachines(
     withinMs,
   };
   const nodes = cluster.nodes && new Map(cluster.nodes.map((node) => [node.name, node]));
-  const results: { name: string; found: readonly Finding[] }[] = [];
+  const results: { name: string; found: readonly DoctorFinding[] }[] = [];
   const check = async ([index, machine]: readonly [number, Config["machines"][number]]) => {
     const sleeps = context.sleepers.get(machine.name);
     const ofBmc = checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]);

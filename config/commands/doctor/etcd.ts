@@ -3,11 +3,11 @@ import { controlPlanesOf } from "#functions/shared/probes/etcd-picture.ts";
 import { memberNameOf } from "#functions/shared/rules/etcd.ts";
 import type { Config } from "../../schema/schema.ts";
 import { addressesOf, openEtcd } from "../../wire/os.ts";
-import { type Finding, failure, findings, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, findings, ok, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 
 /** Checks that the quorum guard can learn the state of etcd. */
-export async function checkEtcd(config: Config, inventory: Inventory, { nodes }: ClusterSeen, withinMs: number): Promise<Finding[]> {
+export async function checkEtcd(config: Config, inventory: Inventory, { nodes }: ClusterSeen, withinMs: number): Promise<DoctorFinding[]> {
   const names = controlPlanesOf({ inventory });
   const seenAt = (machine: string) => nodes?.find((node) => node.machine === machine)?.addresses[0];
   const etcd = await openEtcd(config, addressesOf(inventory, seenAt));
@@ -16,7 +16,7 @@ export async function checkEtcd(config: Config, inventory: Inventory, { nodes }:
     const seen = "Lightsout cannot query etcd, so it asks for approval before taking a control plane down, even during a recovery";
     return [warning("health", seen, "Set talos.talosconfig. Without Talos, set etcd.ca, etcd.cert and etcd.key")];
   }
-  const check = async (name: string, signal: AbortSignal): Promise<Finding> => {
+  const check = async (name: string, signal: AbortSignal): Promise<DoctorFinding> => {
     const there = etcd.of(name);
     const [members, alarms, { errors, leader, member }] = await Promise.all([
       there.members(signal),

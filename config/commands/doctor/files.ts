@@ -7,7 +7,7 @@ import { shellWord } from "#events";
 import type { LoadedConfig } from "../../load.ts";
 import { isPipe, readableByAll } from "../../schema/file-access.ts";
 import { type NamedFile, namedFiles } from "../../schema/paths.ts";
-import { type Finding, failure, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, ok, warning } from "./check.ts";
 
 type Named = Pick<NamedFile, "path" | "what" | "secret" | "needed">;
 
@@ -15,7 +15,7 @@ type Named = Pick<NamedFile, "path" | "what" | "secret" | "needed">;
  * Checks that the files named in the configuration can be read, and that not every user can read the secret ones. Loading the configuration
  * has already made sure that other users cannot change them.
  */
-export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" | "secretFiles">): readonly Finding[] {
+export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" | "secretFiles">): readonly DoctorFinding[] {
   const secrets = [...secretFiles].map((path): Named => ({ path, what: "a secret", secret: true, needed: "use" }));
   const all = [...secrets, ...namedFiles(config).filter(({ kind, path }) => kind === "file" && !secretFiles.has(path))];
   const troubles = [...all.flatMap((named) => judge(named) ?? []), ...[...secretFiles].flatMap(strayBlanks), ...foreignFiles(config)];
@@ -27,7 +27,7 @@ export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" 
 }
 
 /** White space around a secret is part of it, but rarely meant. Several lines are a key or a certificate, where it does no harm. */
-function strayBlanks(path: string): Finding[] {
+function strayBlanks(path: string): DoctorFinding[] {
   const text = isPipe(path) ? undefined : orFileError(() => bareValue(readTextSync(path, "secret")));
   if (typeof text !== "string" || text === text.trim() || text.trim().includes("\n")) return [];
   const [side, blank] = text === text.trimEnd() ? ["starts", text.charAt(0)] : ["ends", text.slice(-1)];
@@ -36,12 +36,12 @@ function strayBlanks(path: string): Finding[] {
 }
 
 /** Finds bases and patches that are encrypted, templates, or the input of another tool. */
-function foreignFiles({ machines }: LoadedConfig["config"]): Finding[] {
+function foreignFiles({ machines }: LoadedConfig["config"]): DoctorFinding[] {
   const files = new Set(machines.flatMap(({ talos }) => (talos ? [talos.base ?? [], talos.patches].flat() : [])));
   return [...files].flatMap((file) => inspectFile(file).foreign ?? []).map(({ fix, message }) => failure("files", message, fix));
 }
 
-function judge({ path, needed, secret, what }: Named): Finding | undefined {
+function judge({ path, needed, secret, what }: Named): DoctorFinding | undefined {
   if (!existsSync(path)) {
     if (needed === "made") return undefined;
     const todo = "Correct the path, or create the file; paths are relative to the folder of the configuration";
@@ -61,7 +61,7 @@ function judge({ path, needed, secret, what }: Named): Finding | undefined {
 }
 
 /** Warns if the STOP file exists. */
-export function checkStop(stopFile: string): Finding {
+export function checkStop(stopFile: string): DoctorFinding {
   const found = statSync(stopFile, { throwIfNoEntry: false });
   if (!found) return ok("STOP file", `${stopFile} does not exist: actions are allowed`);
   return warning(

@@ -1,10 +1,10 @@
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import type { Config } from "../../schema/schema.ts";
-import { type Finding, ok, warning } from "./check.ts";
+import { type DoctorFinding, ok, warning } from "./check.ts";
 
 /** Logs in to the broker and tries the right to publish. Retains nothing, and does not disturb a running Lightsout. */
-export async function checkMqtt({ mqtt, scale, site }: Config, signal: AbortSignal): Promise<Finding[]> {
+export async function checkMqtt({ mqtt, scale, site }: Config, signal: AbortSignal): Promise<DoctorFinding[]> {
   if (!mqtt) return [];
   const { withBroker } = await import("#adapters/triggers/mqtt/broker.ts");
   await withBroker(mqtt, { signal }, async ({ publish }) => {

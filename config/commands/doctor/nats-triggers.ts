@@ -1,10 +1,10 @@
 import { isPrivate, triggerConnection } from "../../schema/nats.ts";
 import type { Config } from "../../schema/schema.ts";
 import { natsAddress } from "../../wire/stores.ts";
-import { type Finding, ok, warning } from "./check.ts";
+import { type DoctorFinding, ok, warning } from "./check.ts";
 
 /** Logs in to the server of `nats:` and tries the right to subscribe. Publishes nothing, and takes no event from a running Lightsout. */
-export async function checkNatsTriggers(config: Config): Promise<Finding[]> {
+export async function checkNatsTriggers(config: Config): Promise<DoctorFinding[]> {
   const connection = triggerConnection(config);
   if (!config.nats || !connection) return [];
   const { probeIngress } = await import("#adapters/nats/mod.ts");

@@ -1,10 +1,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { isPlaceholderUuid, sameUuid } from "#events";
 import type { MachineConfig } from "../../schema/schema.ts";
-import { type Finding, failure, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, ok, warning } from "./check.ts";
 
 /** Checks that a machine's Node exists, runs on this machine, and is alive. */
-export function checkNode(machine: MachineConfig, nodes: ReadonlyMap<string, NodeView> | undefined, now: number): readonly Finding[] {
+export function checkNode(machine: MachineConfig, nodes: ReadonlyMap<string, NodeView> | undefined, now: number): readonly DoctorFinding[] {
   if (!nodes) return [];
   const node = nodes.get(machine.node);
   if (!node)
@@ -18,7 +18,7 @@ export function checkNode(machine: MachineConfig, nodes: ReadonlyMap<string, Nod
   return [identityOf(machine, node), lifeOf(node, now)];
 }
 
-function identityOf({ uuid }: MachineConfig, { name, systemUUID }: NodeView): Finding {
+function identityOf({ uuid }: MachineConfig, { name, systemUUID }: NodeView): DoctorFinding {
   if (isPlaceholderUuid(systemUUID))
     return warning(
       "Node",
@@ -34,7 +34,7 @@ function identityOf({ uuid }: MachineConfig, { name, systemUUID }: NodeView): Fi
   );
 }
 
-function lifeOf({ leaseRenewed, leaseSeconds = 40, name, ready, readyReason }: NodeView, now: number): Finding {
+function lifeOf({ leaseRenewed, leaseSeconds = 40, name, ready, readyReason }: NodeView, now: number): DoctorFinding {
   if (ready !== "true")
     return warning("life", `${name} is not Ready${readyReason === undefined ? "" : ` (${readyReason})`}`, `kubectl describe node ${name}`);
   const at = Date.parse(leaseRenewed ?? "");

@@ -13,7 +13,7 @@ import { type Outlook, outlookOf } from "#functions/shared/steps/make-safe.ts";
 import { withSiteFunctions } from "../../isolation/loader.ts";
 import type { Config } from "../../schema/schema.ts";
 import { openReader } from "../../wire/stores.ts";
-import { type Finding, ok, warning } from "./check.ts";
+import { type DoctorFinding, ok, warning } from "./check.ts";
 import { type Running, readJson, servesSite } from "./server.ts";
 
 type OpenRun = Pick<RunSummary, "function" | "key" | "run"> & { readonly journal: readonly Entry[] };
@@ -36,7 +36,7 @@ const outlooks: Readonly<Record<Exclude<Outlook, "goes-on"> | "stranded", string
 };
 
 /** Says what this version would do with each run that is open now. Finds nothing if there is none, or if the check of the store has failed. */
-export async function checkOpenRuns(config: Config, running: Running | undefined, token: string | undefined): Promise<Finding[]> {
+export async function checkOpenRuns(config: Config, running: Running | undefined, token: string | undefined): Promise<DoctorFinding[]> {
   const runs = await openRuns(config, running, token);
   if (runs.length === 0) return [];
   // The check of the configuration reports functions that cannot be loaded.
@@ -45,7 +45,7 @@ export async function checkOpenRuns(config: Config, running: Running | undefined
 }
 
 /** A warning for each run that would not simply go on, the worst first. */
-function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpec[]): Finding[] {
+function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpec[]): DoctorFinding[] {
   const specs = new Map(functions.map((spec) => [spec.id, spec]));
   const open = runs.filter(({ journal }) => journal.length > 0 && !isFinished(journal));
   const groups = Map.groupBy(open, ({ function: id, journal }) => {

@@ -4,14 +4,14 @@ import { listed } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { notifyPolicyOf } from "../../wire/notifier.ts";
 import { openChats } from "../../wire/people.ts";
-import { type Finding, failure, findings, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, findings, ok, warning } from "./check.ts";
 
 /**
  * Checks that somebody is notified and may answer, and that the services know the addresses. Sends no message and no heartbeat.
  *
  * @param isTrusted whether the running Lightsout may act, which `lightsout trust` can allow without the file
  */
-export async function checkNotifications(config: Config, withinMs: number, isTrusted = false): Promise<readonly Finding[]> {
+export async function checkNotifications(config: Config, withinMs: number, isTrusted = false): Promise<readonly DoctorFinding[]> {
   const mayAct = isTrusted || config.machines.some(({ trust }) => trust !== "observe");
   const chats = await openChats(config);
   const addresses = await Promise.all(recipientsOf(chats).map((one) => checkAddress(one, withinMs)));
@@ -24,7 +24,7 @@ const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
     return [ok(name, `${seen}. Try it with: lightsout notify test ${person}`)];
   });
 
-function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): Iterable<Finding> {
+function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): Iterable<DoctorFinding> {
   const { normal, roles, urgent, url } = notifyPolicyOf(config);
   const told = [...new Set([...urgent, ...normal])];
   if (told.length === 0) {
@@ -48,7 +48,7 @@ function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): I
     yield warning("links", "messages have no link to the dashboard", "Set http.url to a dashboard address that your phone can open");
 }
 
-function judgeHeartbeat(config: Config, mayAct: boolean): Finding[] {
+function judgeHeartbeat(config: Config, mayAct: boolean): DoctorFinding[] {
   const { heartbeat } = config.notify;
   if (!heartbeat) {
     const seen = "Lightsout may act, but no heartbeat watches it: if Lightsout or its host stops, nobody is notified";

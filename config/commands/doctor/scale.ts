@@ -5,12 +5,12 @@ import { neverSleeps } from "#functions/shared/fleet/fleet.ts";
 import type { Config } from "../../schema/schema.ts";
 import { hasTls } from "../../wire/api-certificate.ts";
 import { policyOf } from "../../wire/policy.ts";
-import { type Finding, failure, ok, warning } from "./check.ts";
+import { type DoctorFinding, failure, ok, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 import { bindable, listenHint } from "./server.ts";
 
 /** Finds pools that scale, but whose machines would never sleep. */
-export function checkScale(config: Config, inventory: Inventory): Finding[] {
+export function checkScale(config: Config, inventory: Inventory): DoctorFinding[] {
   const { scale } = policyOf(config);
   const byPool = Map.groupBy(inventory.machines(), ({ pool }) => pool);
   return Object.entries(config.scale).flatMap(([pool, { min, schedule }]) => {
@@ -39,7 +39,7 @@ export function findSleepers(
   { machines, scale }: Config,
   { nodes }: ClusterSeen,
   asleep: readonly string[] | undefined,
-): Map<string, Finding> {
+): Map<string, DoctorFinding> {
   if (asleep) return new Map(asleep.map((name) => [name, ok("sleep", "the machine is asleep, so its Node and Talos are not checked")]));
   const ready = new Set(nodes?.filter((node) => node.ready === "true").map(({ name }) => name));
   const unsure = warning(
@@ -53,7 +53,7 @@ export function findSleepers(
 }
 
 /** Checks the listener for the clients of nightwatch. */
-export async function checkNightwatch({ http, nightwatch, scale }: Config, api: { host: string; runs: boolean }): Promise<Finding[]> {
+export async function checkNightwatch({ http, nightwatch, scale }: Config, api: { host: string; runs: boolean }): Promise<DoctorFinding[]> {
   if (!nightwatch) return [];
   const { listen, tls } = nightwatch;
   const [name, place] = ["nightwatch", `${listen.host}:${listen.port}`];

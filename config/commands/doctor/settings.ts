@@ -4,14 +4,14 @@ import { cycleOf } from "#functions/shared/rules/repair.ts";
 import type { Config } from "../../schema/schema.ts";
 import { extensionForm } from "../../schema/schematic.ts";
 import { machinesOf } from "../../wire/machines.ts";
-import { type Finding, warning } from "./check.ts";
+import { type DoctorFinding, warning } from "./check.ts";
 
 /** Warns of settings that are valid and cannot work. It needs only the file, so `config check --config` shows them too. */
-export const checkSettings = (config: Config): Finding[] =>
+export const checkSettings = (config: Config): DoctorFinding[] =>
   [checkWatts, checkExtensions, checkRepair, checkGrace, checkPatience, checkNeeds].flatMap((check) => check(config));
 
 /** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
-export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
+export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): DoctorFinding[] {
   const least = Math.min(limit, perRack);
   if (least === Infinity) return [];
   const warn = (applies: (machine: Config["machines"][number]) => boolean, what: string, todo: string) => {
@@ -34,7 +34,7 @@ export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infi
 }
 
 /** Finds names that no extension can have, such as two names with a comma between them. */
-export function checkExtensions({ machines }: Config): Finding[] {
+export function checkExtensions({ machines }: Config): DoctorFinding[] {
   const uses = machines.flatMap(({ name, talos }) => (talos?.schematic?.extensions ?? []).map((extension) => ({ name, extension })));
   const wrong = uses.filter(({ extension }) => !extensionForm.test(extension));
   return Array.from(
@@ -49,20 +49,20 @@ export function checkExtensions({ machines }: Config): Finding[] {
 }
 
 /** Finds machines whose repair may cut a power that nothing can cut. */
-function checkRepair(config: Config): Finding[] {
+function checkRepair(config: Config): DoctorFinding[] {
   const names = machinesOf(config).flatMap((machine) => (machine.repair === "power-cycle" && !cycleOf(machine) ? machine.name : []));
   if (names.length === 0) return [];
   const seen = `power-cycle is allowed, but no BMC or outlet can power off ${listed(names)}`;
   return [warning("repair", seen, "Set bmc or mains for each machine, or use repair: reboot")];
 }
 
-function checkGrace({ grace }: Config): Finding[] {
+function checkGrace({ grace }: Config): DoctorFinding[] {
   const tooShort = shortGrace(milliseconds(grace));
   return tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [];
 }
 
 /** A written patience is never lengthened, so it must outlast a boot. */
-function checkPatience({ machines }: Config): Finding[] {
+function checkPatience({ machines }: Config): DoctorFinding[] {
   const names = machines.flatMap(({ name, written: { bootTime, patience } = {} }) =>
     bootTime && patience && milliseconds(patience) < milliseconds(bootTime) ? name : [],
   );
@@ -72,7 +72,7 @@ function checkPatience({ machines }: Config): Finding[] {
 }
 
 /** Finds settings that do nothing without another key. */
-function checkNeeds({ cluster, machines, upgrade }: Config): Finding[] {
+function checkNeeds({ cluster, machines, upgrade }: Config): DoctorFinding[] {
   const checked = cluster ? [] : machines.flatMap(({ checks, name }) => (checks ? name : []));
   const proposesNothing = upgrade.propose && !machines.some(({ talos }) => talos);
   return [

@@ -2,11 +2,11 @@ import { isOfSite } from "#adapters/snapshots/mod.ts";
 import { systemClock } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { openSnapshots } from "../../wire/snapshots.ts";
-import { type Finding, failure, ok } from "./check.ts";
+import { type DoctorFinding, failure, ok } from "./check.ts";
 import { notWritable } from "./netboot.ts";
 
 /** Checks that the storage for snapshots of etcd can be listed, and that a folder is writable. Writes nothing. */
-export async function checkSnapshots(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function checkSnapshots(config: Config, signal: AbortSignal): Promise<readonly DoctorFinding[]> {
   const { snapshots } = config;
   if (!snapshots) return [];
   const { to } = snapshots;

@@ -3,7 +3,7 @@ import { pinKey } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { pinsIn } from "../../wire/pins.ts";
-import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { StoreQuery, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
 import { findRunning, listenOf, readPins, servesSite } from "./server.ts";
@@ -29,7 +29,7 @@ async function checkEmbedded(path: string, asked: StoreQuery): Promise<StoreSeen
   return { findings: [checkPlace(path, place), checkDiskSpace(place), ...findings], pinned };
 }
 
-function checkPlace(path: string, { folder, volatile, shared, writable }: StoreFolder): Finding {
+function checkPlace(path: string, { folder, volatile, shared, writable }: StoreFolder): DoctorFinding {
   if (!writable)
     return failure(
       "place",
@@ -51,7 +51,7 @@ function checkPlace(path: string, { folder, volatile, shared, writable }: StoreF
 // New events are refused below 64 MiB. The reserve of 16 MiB is only created if twice its size is free on top of that.
 const least = 96 * MiB;
 
-function checkDiskSpace({ folder, freeBytes }: StoreFolder): Finding {
+function checkDiskSpace({ folder, freeBytes }: StoreFolder): DoctorFinding {
   const seen = `${formatBytes(freeBytes)} free`;
   const todo = `Free up space on ${folder}: below 64 MiB Lightsout refuses events`;
   if (freeBytes < least) return failure("disk space", seen, todo);
@@ -59,7 +59,7 @@ function checkDiskSpace({ folder, freeBytes }: StoreFolder): Finding {
 }
 
 function readEmbedded(path: string, { machines, running, site }: StoreQuery): StoreSeen {
-  const seen = (finding: Finding, pinned?: ReadonlyMap<string, string>): StoreSeen => ({ findings: [finding], pinned });
+  const seen = (finding: DoctorFinding, pinned?: ReadonlyMap<string, string>): StoreSeen => ({ findings: [finding], pinned });
   try {
     const found = inspectStore(path, { site, keys: machines.map(pinKey) });
     if (found.is === "absent") {

@@ -3,12 +3,16 @@ import { shellWord } from "#events";
 import { readTalosHealth } from "#functions/shared/probes/talos-health.ts";
 import { correctionAdvice, misconfigurationOf, talosFault } from "#functions/shared/rules/talos-health.ts";
 import type { MachineConfig } from "../../schema/schema.ts";
-import { type Finding, failure, findings, ok } from "./check.ts";
+import { type DoctorFinding, failure, findings, ok } from "./check.ts";
 
 const check = "Talos health";
 
 /** Checks that Talos has finished its boot and, on a control plane, that the etcd member is healthy. */
-export function checkTalosHealth({ name, role, talos }: MachineConfig, all: TalosMachines, withinMs: number): Promise<readonly Finding[]> {
+export function checkTalosHealth(
+  { name, role, talos }: MachineConfig,
+  all: TalosMachines,
+  withinMs: number,
+): Promise<readonly DoctorFinding[]> {
   return findings(check, withinMs, async (signal) => {
     const health = await readTalosHealth(all.of(name), role, signal);
     const fault = talosFault(health);

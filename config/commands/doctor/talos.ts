@@ -6,12 +6,12 @@ import { compareIdentity, systemClock, withSerials } from "#events";
 import type { Config, MachineConfig } from "../../schema/schema.ts";
 import { machinesOf } from "../../wire/machines.ts";
 import { addressesOf, openTalos } from "../../wire/os.ts";
-import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 
 /** The result of reading the talosconfig. */
 export interface TalosSeen {
-  readonly findings: readonly Finding[];
+  readonly findings: readonly DoctorFinding[];
   /** The Talos API. Absent if there is no talosconfig, or if it cannot be used. */
   readonly talos?: TalosMachines;
 }
@@ -42,7 +42,7 @@ export async function openTalosFor(
   }
 }
 
-function judgeRoles(roles: readonly string[]): Finding {
+function judgeRoles(roles: readonly string[]): DoctorFinding {
   if (roles.includes("os:admin")) return ok("role", "os:admin");
   return warning("role", `${roles.join(", ") || "none"}: Lightsout ${abilitiesOf(roles)}`, "Use a talosconfig with the role os:admin");
 }
@@ -63,7 +63,7 @@ export async function checkTalos(
   all: TalosMachines,
   withinMs: number,
   serials: Promise<readonly string[]>,
-): Promise<readonly Finding[]> {
+): Promise<readonly DoctorFinding[]> {
   const done = await tryWithin(withinMs, async (signal) => {
     const talos = all.of(machine.name);
     const { is, seen, wrongDate } = await talos.presence(signal);
@@ -88,7 +88,7 @@ export async function checkTalos(
   return "tag" in done.found ? [judge(machine, done.found.tag, withSerials(done.found.system, await serials))] : done.found;
 }
 
-function judge({ serial, talos, uuid }: MachineConfig, tag: string, found: SystemInformation): Finding {
+function judge({ serial, talos, uuid }: MachineConfig, tag: string, found: SystemInformation): DoctorFinding {
   const { differs } = compareIdentity({ serial, uuid }, found);
   if (differs !== undefined)
     return failure("Talos", `the machine at this address has ${differs}`, "Correct the address, uuid or serial of this machine");

@@ -3,10 +3,10 @@ import { withSiteFunctions } from "../../isolation/loader.ts";
 import type { Config } from "../../schema/schema.ts";
 import { remoteEventProblems } from "../../schema/triggers.ts";
 import { openSilences, triggerProblems } from "../../wire/triggers.ts";
-import { broken, type Finding, failure, ok, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, ok, warning } from "./check.ts";
 
 /** Checks the rules for alerts and the senders of webhooks, and that Alertmanager lists its silences. It creates none. */
-export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly DoctorFinding[]> {
   if (!config.alertmanager && !config.webhooks) return [];
   const found = await withSiteFunctions(config, async (functions) => {
     const events = [...byName(eventsOf(functions)).values()];
@@ -20,7 +20,7 @@ export async function checkTriggers(config: Config, signal: AbortSignal): Promis
   ];
 }
 
-function* judgeReceivers({ alertmanager, http, webhooks = {} }: Config): Iterable<Finding> {
+function* judgeReceivers({ alertmanager, http, webhooks = {} }: Config): Iterable<DoctorFinding> {
   for (const [name, { events }] of Object.entries(webhooks)) yield ok(name, `may send ${listed(events)} to /v1/webhooks/${name}`);
   const rules = Object.keys(alertmanager?.alerts ?? {});
   if (rules.length === 0) return;
@@ -29,7 +29,7 @@ function* judgeReceivers({ alertmanager, http, webhooks = {} }: Config): Iterabl
     : warning("rules", "no token has the role operator, which a sender of alerts needs", "Create one with `lightsout token`");
 }
 
-function judgeAddresses({ alertmanager, machines }: Config): Finding[] {
+function judgeAddresses({ alertmanager, machines }: Config): DoctorFinding[] {
   const without = machines.filter(({ address }) => address === undefined).map(({ name }) => name);
   if (!alertmanager?.machineLabels.includes("instance") || without.length === 0) return [];
   return [
@@ -41,7 +41,7 @@ function judgeAddresses({ alertmanager, machines }: Config): Finding[] {
   ];
 }
 
-async function checkSilences(config: Config, signal: AbortSignal): Promise<Finding[]> {
+async function checkSilences(config: Config, signal: AbortSignal): Promise<DoctorFinding[]> {
   const silences = openSilences(config, config.site);
   if (!silences) return [];
   try {

@@ -6,10 +6,10 @@ import { faultsOf } from "#functions/shared/rules/ups/ups-faults.ts";
 import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/shared/rules/ups/ups-status.ts";
 import type { Config, MachineConfig } from "../../schema/schema.ts";
 import { openSupplies } from "../../wire/powers.ts";
-import { broken, type Finding, failure, ok, warning } from "./check.ts";
+import { broken, type DoctorFinding, failure, ok, warning } from "./check.ts";
 
 /** Checks that each UPS can be read, that it reports what its stages need, and that the stages fit the machines. */
-export async function checkUps(config: Config, signal?: AbortSignal): Promise<readonly Finding[]> {
+export async function checkUps(config: Config, signal?: AbortSignal): Promise<readonly DoctorFinding[]> {
   const check = async (supply: Supply) => [
     ...(await supply.device.read(signal).then(
       (reading) => [...judgeReading(supply, reading)],
@@ -20,7 +20,7 @@ export async function checkUps(config: Config, signal?: AbortSignal): Promise<re
   return (await Promise.all((await openSupplies(config)).map(check))).flat();
 }
 
-function judgeStatus(name: string, reading: UpsReading): Finding {
+function judgeStatus(name: string, reading: UpsReading): DoctorFinding {
   const text = readingText(reading);
   const doubt = doubtOf(reading);
   if (doubt) return failure(name, `${text}: ${doubt.why}`, doubt.remedy);
@@ -36,7 +36,7 @@ function judgeStatus(name: string, reading: UpsReading): Finding {
   return warning(name, `${text}: models of this series report utility power even during a power failure`, todo);
 }
 
-function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Finding> {
+function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<DoctorFinding> {
   const { charge, runtimeMs } = reading;
   yield judgeStatus(name, reading);
   for (const { remedy, why } of faultsOf(reading)) yield warning(name, why, remedy);
@@ -60,7 +60,7 @@ function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Fin
     );
 }
 
-function judgeStages({ feeds, name, off }: Supply, machines: readonly MachineConfig[]): Finding[] {
+function judgeStages({ feeds, name, off }: Supply, machines: readonly MachineConfig[]): DoctorFinding[] {
   const fed = machines.filter((machine) => feeds.has(machine.name) && !machine.carriesLightsout);
   const stageOf = ({ pool }: MachineConfig) => off.findIndex(({ pools }) => pools.includes(pool));
   const shed = fed.filter((machine) => stageOf(machine) >= 0);

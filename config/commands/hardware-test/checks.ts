@@ -26,7 +26,7 @@ export interface Subject {
   readonly withinMs?: number | undefined;
 }
 
-export interface Finding {
+export interface HardwareFinding {
   readonly result: CheckResult;
   /** For the person at the terminal. It is never part of a transcript. */
   readonly seen: string;
@@ -43,11 +43,11 @@ const switchMs = 60_000;
 export const shutdownMs = 180_000;
 const actMs = 120_000;
 
-const passed = (seen: string, expected?: unknown): Finding => ({ result: "passed", seen, expected });
-export const notTried = (seen: string): Finding => ({ result: "not-tried", seen });
+const passed = (seen: string, expected?: unknown): HardwareFinding => ({ result: "passed", seen, expected });
+export const notTried = (seen: string): HardwareFinding => ({ result: "not-tried", seen });
 
 /** A capability that the BMC does not offer has not failed. */
-export function findingOf(error: unknown): Finding {
+export function findingOf(error: unknown): HardwareFinding {
   const code = error instanceof LightsoutError ? error.code : undefined;
   return { result: error instanceof UnsupportedError ? "not-tried" : "failed", seen: explain(error), error: code };
 }
@@ -70,7 +70,7 @@ export async function send({ clock, power }: Subject, verb: ActVerb, request: (p
   }
 }
 
-async function switchPower(subject: Subject, verb: ActVerb, request: (permit: Permit) => Promise<Receipt>): Promise<Finding> {
+async function switchPower(subject: Subject, verb: ActVerb, request: (permit: Permit) => Promise<Receipt>): Promise<HardwareFinding> {
   const { clock, power, withinMs = verb === "power-off" ? shutdownMs : switchMs } = subject;
   const wanted = verb === "power-on" ? "on" : "off";
   const { answer, did } = await send(subject, verb, request).catch((error: unknown): Receipt => {
@@ -101,12 +101,12 @@ export const identifiersOf = (identity: BmcIdentity): { readonly uuid?: string; 
   present({ uuid: identity.uuids.find((one) => !isPlaceholderUuid(one)), serial: serialsIn(identity)[0] });
 
 /** The driver itself reads the override back, and throws if it differs. */
-const setOverride = async (subject: Subject, target: "pxe" | "none"): Promise<Finding> => {
+const setOverride = async (subject: Subject, target: "pxe" | "none"): Promise<HardwareFinding> => {
   const { answer, did } = await send(subject, "boot-once", (permit) => subject.power.bootOnce(permit, target));
   return did === "sent" ? passed(answer) : notTried(`the override was ${target} already`);
 };
 
-const checks: Readonly<Record<CheckName, (subject: Subject) => Promise<Finding>>> = {
+const checks: Readonly<Record<CheckName, (subject: Subject) => Promise<HardwareFinding>>> = {
   async identity({ power, signal }) {
     const identity = await power.identity(signal);
     const { firmware, manufacturer, model } = identity;
@@ -171,4 +171,4 @@ export const readChecks: readonly CheckName[] = [
 ];
 
 /** Tests one capability, of a real BMC or in a replay. Never rejects. */
-export const runCheck = (check: CheckName, subject: Subject): Promise<Finding> => checks[check](subject).catch(findingOf);
+export const runCheck = (check: CheckName, subject: Subject): Promise<HardwareFinding> => checks[check](subject).catch(findingOf);

@@ -1,17 +1,17 @@
 import type { Powers, Receipt } from "#adapters/power/port.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
 import { GateClosedError, hasUnknownEffect, pauseAfterRefusal } from "#events";
-import { type Finding, findingOf, notTried } from "./checks.ts";
+import { findingOf, type HardwareFinding, notTried } from "./checks.ts";
 import type { Recorder } from "./recorder.ts";
 
 export type Device = ReturnType<Powers["of"]>;
 
-const failed: Finding = { result: "failed", seen: "" };
-const passed: Finding = { result: "passed", seen: "" };
+const failed: HardwareFinding = { result: "failed", seen: "" };
+const passed: HardwareFinding = { result: "passed", seen: "" };
 
 /** Turns a run's changes of power into steps. Each has passed once the BMC reports the new state. */
 export function createStepWatcher(recorder: Recorder): (power: Device) => Device {
-  let open: { readonly check: CheckName; readonly end: (finding: Finding) => void; wanted?: "on" | "off" | undefined } | undefined;
+  let open: { readonly check: CheckName; readonly end: (finding: HardwareFinding) => void; wanted?: "on" | "off" | undefined } | undefined;
 
   const act = async (check: CheckName, wanted: "on" | "off", send: () => Promise<Receipt>): Promise<Receipt> => {
     // A request that the BMC has refused for the moment is repeated in the same step.

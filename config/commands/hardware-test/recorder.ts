@@ -1,7 +1,7 @@
 import type { Power, PowerStatus } from "#adapters/power/port.ts";
 import type { CheckName, Traffic, TrafficListener, Transcript, TranscriptStep } from "#adapters/power/transcript.ts";
 import { type Clock, present } from "#events";
-import { type Finding, readChecks, runCheck, type Subject } from "./checks.ts";
+import { type HardwareFinding, readChecks, runCheck, type Subject } from "./checks.ts";
 
 /** What was recorded, with all private values. It never leaves the process. */
 export interface Recorded extends Pick<Transcript, "steps" | "power" | "traffic"> {
@@ -16,9 +16,9 @@ export interface Recorder extends TrafficListener {
   /** The same device, whose acts and power states are recorded. */
   watch<Device extends Omit<Power, "openConsole">>(power: Device): Device;
   /** Runs a check as a step. */
-  check(check: CheckName, subject: Subject): Promise<Finding>;
+  check(check: CheckName, subject: Subject): Promise<HardwareFinding>;
   /** Starts a step. The returned function sets its result, and may correct it later. */
-  begin(check: CheckName): (finding: Finding) => void;
+  begin(check: CheckName): (finding: HardwareFinding) => void;
   recorded(): Recorded;
 }
 

@@ -9,7 +9,7 @@ import type { CheckName } from "#adapters/power/transcript.ts";
 import { type Clock, explain, milliseconds, systemClock } from "#events";
 import type { Environment } from "../../schema/secret.ts";
 import { anonymise } from "./anonymise/anonymise.ts";
-import { type Finding, identifiersOf, notTried, readChecks, type Subject } from "./checks.ts";
+import { type HardwareFinding, identifiersOf, notTried, readChecks, type Subject } from "./checks.ts";
 import { findBmc } from "./connect.ts";
 import { requireConsent } from "./consent.ts";
 import { readFlash } from "./readings.ts";
@@ -45,13 +45,13 @@ export async function testBmc(
   const stop = new AbortController();
   const checks: CheckLine[] = [];
 
-  const report = (check: CheckName, { result, seen: text }: Finding): void => {
+  const report = (check: CheckName, { result, seen: text }: HardwareFinding): void => {
     // A driver's errors start with the machine's name, which is only the address here.
     const seen = text.startsWith(`${bmc.address}: `) ? text.slice(bmc.address.length + 2) : text;
     checks.push({ check, result, seen });
     asked.onCheck({ check, result, seen });
   };
-  const run = async (check: CheckName, subject: Subject): Promise<Finding> => {
+  const run = async (check: CheckName, subject: Subject): Promise<HardwareFinding> => {
     const finding = await recorder.check(check, subject);
     if (!subject.signal?.aborted) report(check, finding);
     return finding;

@@ -1,7 +1,7 @@
 import type { BootOverride, Capability } from "#adapters/power/port.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
 import { humanDuration } from "#events";
-import { describeOverride, type Finding, type Subject, shutdownMs } from "./checks.ts";
+import { describeOverride, type HardwareFinding, type Subject, shutdownMs } from "./checks.ts";
 import { readFlash } from "./readings.ts";
 import { isRestorable, restoreOverride, restorePower } from "./restore.ts";
 
@@ -19,7 +19,7 @@ export interface WriteTest {
   readonly offForMs: number;
   /** No further check starts after it has aborted. */
   readonly stop: AbortSignal;
-  run(check: CheckName): Promise<Finding>;
+  run(check: CheckName): Promise<HardwareFinding>;
   /** Announces a wait, so that the test does not seem to hang. */
   announce(wait: string): void;
   /** Gives the reason for checks that are not run. */

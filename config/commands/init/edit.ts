@@ -4,7 +4,7 @@ import { isSheetNumber } from "../../schema/spellings.ts";
 import { indentIn, untilInit } from "./insert.ts";
 
 /** Keys for one machine, which is added if the file does not have it. */
-export interface Entry {
+export interface MachineEdit {
   readonly name: string;
   /** The comment in the line above a new machine. */
   readonly comment: string;
@@ -18,7 +18,7 @@ export interface Entry {
 export const parseWritten = (text: string): Document => parseDocument(text, { schema: "failsafe", logLevel: "error", uniqueKeys: false });
 
 /** Writes an entry into the text of a configuration. Keeps everything else in it, including comments. */
-export function withEntry(text: string, entry: Entry): string {
+export function withEntry(text: string, entry: MachineEdit): string {
   const document = parseWritten(text);
   const machine = findWritten(document, entry.name);
   if (machine) merge(document, machine, entry.overwrites ? overwrite(document, machine, entry) : entry.keys, entry.name);
@@ -92,7 +92,7 @@ function mergedWith(document: Document, map: YAMLMap, key: string): unknown {
 }
 
 /** Replaces texts and lists, and keeps their comments. Returns the maps, which are still to be merged. */
-function overwrite(document: Document, map: YAMLMap, { keys }: Entry): object {
+function overwrite(document: Document, map: YAMLMap, { keys }: MachineEdit): object {
   for (const [key, value] of Object.entries(keys).filter(([, one]) => !isObject(one))) {
     const old: unknown = map.get(key, true);
     const node = document.createNode(value, { flow: !isSeq(old) || old.flow === true });
@@ -121,7 +121,7 @@ function merge(document: Document, map: YAMLMap, keys: object, machine: string):
   }
 }
 
-function addMachine(document: Document, { comment, keys, name }: Entry): void {
+function addMachine(document: Document, { comment, keys, name }: MachineEdit): void {
   const found = document.get("machines", true);
   if (isSeq(found)) {
     const item = document.createNode({ name, ...keys });

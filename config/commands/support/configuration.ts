@@ -9,7 +9,7 @@ import { isObject } from "#events";
 import { ConfigError, loadConfig, notSetHere } from "../../load.ts";
 import { readDocument } from "../../schema/document.ts";
 import { namedFiles } from "../../schema/paths.ts";
-import type { Problem } from "../../schema/problem.ts";
+import type { FileProblem } from "../../schema/problem.ts";
 import type { Config } from "../../schema/schema.ts";
 import { absolute, type Environment, readReference, referredFile, Secret } from "../../schema/secret.ts";
 import { maskConfig } from "./mask-config.ts";
@@ -20,7 +20,7 @@ export interface ConfigurationPart {
   readonly config?: Config;
   /** References that cannot be read here, so the scrubber does not know their secrets. */
   readonly unread: readonly string[];
-  readonly shown: { readonly written: unknown; readonly problems: readonly Problem[] };
+  readonly shown: { readonly written: unknown; readonly problems: readonly FileProblem[] };
 }
 
 /** Reads a configuration, even an invalid one, and teaches the scrubber every secret to which it leads. */
@@ -47,7 +47,7 @@ export function readConfiguration(file: string, env: Environment, scrubber: Scru
 }
 
 /** A rejected value can be a password in the wrong place, such as the wrong column of a CSV file. */
-const withoutValues = (problem: Problem): Problem => ({ ...problem, message: problem.message.replace(/".*"/s, hidden) });
+const withoutValues = (problem: FileProblem): FileProblem => ({ ...problem, message: problem.message.replace(/".*"/s, hidden) });
 
 /** Searches the text, which need not be YAML. Returns the references that cannot be read. */
 function addReferences(text: string, from: { env: Environment; folder: string }, scrubber: Scrubber): string[] {

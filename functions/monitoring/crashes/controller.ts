@@ -4,7 +4,7 @@ import { followOutages, outageKey, outageRecords, type RecentOutages } from "../
 import { findTellingLine } from "../../shared/rules/crashes/telling-line.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
 import type { RecentOutput } from "./recent-output.ts";
-import { crashesOf, type Finding, removeExpiredCrashes, saveFindings } from "./records.ts";
+import { type CrashFinding, crashesOf, removeExpiredCrashes, saveFindings } from "./records.ts";
 import { attempt, type CrashDevices, readBmcLog, readKernelLog } from "./sources.ts";
 
 /** How long before an outage a log line may have been written and still explain the outage. */
@@ -37,7 +37,7 @@ export function crashesController(
   let outages: RecentOutages | undefined;
   let sweepAt = 0;
 
-  const fromMemory = (machine: string, since: number): Finding[] =>
+  const fromMemory = (machine: string, since: number): CrashFinding[] =>
     (["console", "kernel-stream"] as const).flatMap((source) => {
       const lines = recorded[source].since(machine, since);
       return lines.length > 0 ? { source, lines, telling: findTellingLine(lines) } : [];

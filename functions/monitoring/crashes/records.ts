@@ -10,7 +10,7 @@ import { type OutageRecord, retentionMs } from "../../shared/rules/outage.ts";
 export const maxCrashes = 10;
 
 /** What was read from one source. */
-export interface Finding extends CrashText {
+export interface CrashFinding extends CrashText {
   readonly telling?: TellingLine | undefined;
   /** Identifies the newest panic in the BMC's log, so that the same panic is not blamed for a later outage. */
   readonly panicId?: string | undefined;
@@ -38,14 +38,14 @@ type Store = Pick<EventStore, "kv">;
 const indexPrefix = "crashes.";
 const indexKey = (machine: string): string => `${indexPrefix}${encodeToken(machine)}`;
 const indexes = ({ kv }: Store): Records<CrashIndex> => createRecords(kv, "outages");
-const texts = ({ kv }: Store): Records<readonly Finding[]> => createRecords(kv, "crashes");
-const rankOf = ({ telling }: Finding): number => telling?.rank ?? Number.MAX_SAFE_INTEGER;
+const texts = ({ kv }: Store): Records<readonly CrashFinding[]> => createRecords(kv, "crashes");
+const rankOf = ({ telling }: CrashFinding): number => telling?.rank ?? Number.MAX_SAFE_INTEGER;
 
 export const crashesOf = async (store: Store, machine: string): Promise<readonly IndexedCrash[]> =>
   (await indexes(store).get(indexKey(machine)))?.value.crashes ?? [];
 
 /** A later reading of a source replaces an earlier one only if the earlier one is empty, or the later one explains the crash better. */
-function merged(stored: readonly Finding[], findings: readonly Finding[]): Finding[] {
+function merged(stored: readonly CrashFinding[], findings: readonly CrashFinding[]): CrashFinding[] {
   const bySource = new Map(stored.map((finding) => [finding.source, finding]));
   for (const finding of findings) {
     const old = bySource.get(finding.source);
@@ -55,7 +55,12 @@ function merged(stored: readonly Finding[], findings: readonly Finding[]): Findi
 }
 
 /** Adds findings to an outage. Safe to repeat, also by another instance. */
-export async function saveFindings(store: Store, outage: OutageRecord, findings: readonly Finding[], isComplete: boolean): Promise<void> {
+export async function saveFindings(
+  store: Store,
+  outage: OutageRecord,
+  findings: readonly CrashFinding[],
+  isComplete: boolean,
+): Promise<void> {
   const { machine, number, start } = outage;
   const all = (await texts(store).change(outageKey(outage), (stored = []) => merged(stored, findings))) ?? [];
   const [first] = all;

@@ -5,7 +5,7 @@ import type { Ports } from "../../shared/define/define.ts";
 import { lastLines, plainLine } from "../../shared/rules/crashes/lines.ts";
 import { findTellingLine, lowestRank, signatureOf, type TellingLine } from "../../shared/rules/crashes/telling-line.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
-import type { Finding } from "./records.ts";
+import type { CrashFinding } from "./records.ts";
 
 /** Together with the recorded console and kernel stream, these limits keep the text of an outage within 64 KiB. */
 const kernelLogBytes = 20 * 1024;
@@ -28,7 +28,7 @@ export interface CrashDevices extends Pick<Ports, "power" | "talos"> {
 }
 
 /** Reads one source. If the device fails, the finding contains the error. If the machine lacks this source, there is no finding. */
-export async function attempt(source: CrashSource, read: () => Promise<Omit<Finding, "source">>): Promise<Finding[]> {
+export async function attempt(source: CrashSource, read: () => Promise<Omit<CrashFinding, "source">>): Promise<CrashFinding[]> {
   try {
     return [{ source, ...(await read()) }];
   } catch (error) {
@@ -38,7 +38,7 @@ export async function attempt(source: CrashSource, read: () => Promise<Omit<Find
 }
 
 /** Reads the kernel log of a machine that is up again: the log of its previous boot, or of the current boot if it has not restarted. */
-export async function readKernelLog({ outage, signal, since }: Inquiry, { talos }: CrashDevices): Promise<Omit<Finding, "source">> {
+export async function readKernelLog({ outage, signal, since }: Inquiry, { talos }: CrashDevices): Promise<Omit<CrashFinding, "source">> {
   const system = talos.of(outage.machine);
   const isSameBoot = outage.endBootId === outage.bootId;
   const log = await (isSameBoot ? Array.fromAsync(system.dmesg({}, signal)) : system.previousKernelLog(signal));
@@ -58,7 +58,7 @@ export async function readKernelLog({ outage, signal, since }: Inquiry, { talos 
 const timeOf = (line: string): number => Date.parse(/^ *\w+: +\w+: \[([^\]]+)\]/.exec(line)?.[1] ?? "");
 
 /** Reads the BMC's log at low priority, so that other requests to that BMC go first. */
-export async function readBmcLog(inquiry: Inquiry, { bmcTime, power }: CrashDevices, clock: Clock): Promise<Omit<Finding, "source">> {
+export async function readBmcLog(inquiry: Inquiry, { bmcTime, power }: CrashDevices, clock: Clock): Promise<Omit<CrashFinding, "source">> {
   const { earlierPanicIds, outage, signal, since } = inquiry;
   const log = await power.of(outage.machine, "to-show").eventLog({ limit: 32 }, signal);
   const panic = log.findLast(({ panicId }) => panicId !== undefined);

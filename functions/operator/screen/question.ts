@@ -1,4 +1,4 @@
-import type { Evidence, QuestionCard } from "#adapters/operator/port.ts";
+import type { QuestionCard, QuestionEvidence } from "#adapters/operator/port.ts";
 import {
   builtinTypeOf,
   type Drill,
@@ -55,13 +55,13 @@ export const collected = (journal: readonly Entry[]): ReturnType<typeof resultOf
 /** The step in which a recovery has probed its machine. */
 export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => lastFinding(journal);
 
-function line(source: string, parts: unknown, at = 0, between = ", "): Evidence[] {
+function line(source: string, parts: unknown, at = 0, between = ", "): QuestionEvidence[] {
   const says = [parts].flat().filter(Boolean).join(between);
   return says === "" ? [] : [{ source, says, at }];
 }
 
 /** Who requested a run and why, or what Kubernetes reported about an unresponsive machine. */
-function orderIn([started]: readonly Entry[]): Evidence[] {
+function orderIn([started]: readonly Entry[]): QuestionEvidence[] {
   if (started?.is !== "started") return [];
   const { openedAt, reason } = fieldsOf(started.event.data);
   return [
@@ -71,7 +71,7 @@ function orderIn([started]: readonly Entry[]): Evidence[] {
 }
 
 /** What a run has found, each with the time at which it was recorded. */
-export function findingsOf(journal: readonly Entry[]): Evidence[] {
+export function findingsOf(journal: readonly Entry[]): QuestionEvidence[] {
   const probed = probeIn(journal);
   const kept = collected(journal);
   const { firmware, log, pods, state, watts } = fieldsOf(kept?.result);

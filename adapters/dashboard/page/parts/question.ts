@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Evidence, QuestionCard, RunDetails } from "../../../operator/port.ts";
+import type { QuestionCard, QuestionEvidence, RunDetails } from "../../../operator/port.ts";
 import { call, me, messageOf, path, useRead } from "../api.ts";
 import { isLive, mayAct, refreshCount } from "../live.ts";
 import { orders } from "../orders.ts";
@@ -47,8 +47,8 @@ export function sayQuestion({ card: { ask, because }, isOpen, others }: Shown, m
 }
 
 /** What a run has found, each with its age. */
-export function evidenceList(evidence: readonly Evidence[]): View {
-  const row = ({ at, says, source }: Evidence) =>
+export function evidenceList(evidence: readonly QuestionEvidence[]): View {
+  const row = ({ at, says, source }: QuestionEvidence) =>
     html`<div><dt>${source}</dt><dd>${says}</dd><dd class="small faint">${age(at)} ago</dd></div>`;
   return html`<dl class="evidence">${evidence.map(row)}</dl>`;
 }

@@ -4,7 +4,7 @@ import { driverAtMachine } from "../../../schema/bmc.ts";
 import type { MachineConfig } from "../../../schema/schema.ts";
 import { type Bmc, completion, listThrough, type Reading, readThrough } from "../bmc.ts";
 import { keysOf, machinesIn, type Setup, settingsOf } from "../device.ts";
-import type { Entry } from "../edit.ts";
+import type { MachineEdit } from "../edit.ts";
 import type { Found } from "../find.ts";
 import { withoutInherited } from "../inherited.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
@@ -158,7 +158,7 @@ function write({ asked, draft }: Setup, matched: readonly Matched[]): InitMachin
     if (!wanted) return bmc || mains || hasKey.has(name) || draft.csv ? undefined : none;
     return hasKey.has(name) && draft.csv ? undefined : withoutInherited(wanted, settings, pool);
   };
-  const entries = before.flatMap((machine): Entry[] => {
+  const entries = before.flatMap((machine): MachineEdit[] => {
     const own = found.get(machine.name);
     const keys = present({ ...own, bmc: bmcFor(machine, own?.bmc as Keys | undefined) });
     return Object.keys(keys).length > 0 ? [{ name: machine.name, comment: "", keys }] : [];

@@ -4,7 +4,7 @@ import { writtenMachine } from "../../../schema/machine.ts";
 import type { MachineConfig } from "../../../schema/schema.ts";
 import { isIdentified } from "../bmc.ts";
 import { machinesIn } from "../device.ts";
-import type { Entry } from "../edit.ts";
+import type { MachineEdit } from "../edit.ts";
 import type { Draft } from "../file.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
 import { findMachine } from "../match.ts";
@@ -141,7 +141,7 @@ function addToPools(
   unpooled: ReadonlySet<Placed>,
   forAll: Traits,
   extensions: Extensions,
-): { pools: Keys; entries: Entry[] } {
+): { pools: Keys; entries: MachineEdit[] } {
   if (unpooled.size === 0) return { pools: {}, entries: [] };
   const names = new Map([...unpooled].map(({ name, seen }) => [seen, name]));
   const { machines, settings } = draft.written();

@@ -41,10 +41,10 @@ const matches = ({ labels, namespaces }: PodTerm, pod: Neighbour): boolean =>
 
 /** Finds the terms that a pod matches by its labels, without trying each. */
 function createTermIndex<Value>() {
-  type Entry = { readonly terms: readonly PodTerm[]; readonly value: Value };
+  type TermEntry = { readonly terms: readonly PodTerm[]; readonly value: Value };
   /** The entries by label key and value. Terms that accept any value are under `undefined`. */
-  const byLabel = new Map<string, Map<string | undefined, Entry[]>>();
-  const others: Entry[] = [];
+  const byLabel = new Map<string, Map<string | undefined, TermEntry[]>>();
+  const others: TermEntry[] = [];
   return {
     add(terms: readonly PodTerm[], value: Value): void {
       // Index the terms by the label with the fewest entries so far, because that label is the most selective.
@@ -53,7 +53,7 @@ function createTermIndex<Value>() {
       const [listing] = all.filter(({ operator }) => operator === "In").sort((a, b) => load(a) - load(b));
       const first = listing ?? all.find(({ operator }) => operator === "Exists");
       if (!first) return void others.push({ terms, value });
-      const byValue = byLabel.get(first.key) ?? new Map<string | undefined, Entry[]>();
+      const byValue = byLabel.get(first.key) ?? new Map<string | undefined, TermEntry[]>();
       byLabel.set(first.key, byValue);
       for (const one of new Set(listing?.values ?? [undefined])) {
         if (!byValue.has(one)) byValue.set(one, []);
@@ -62,7 +62,7 @@ function createTermIndex<Value>() {
     },
     find(pod: Neighbour): Value[] {
       const found: Value[] = [];
-      const test = (entries: readonly Entry[] = []) => {
+      const test = (entries: readonly TermEntry[] = []) => {
         for (const { terms, value } of entries) if (terms.every((term) => matches(term, pod))) found.push(value);
       };
       test(others);
