@@ -322,6 +322,7 @@ export {
   isDuration,
   milliseconds,
   minuteMs,
+  perRequest,
   readDuration,
 } from "./util/duration.ts";
 export type { DeviceErrorCode, Effect } from "./util/errors.ts";

@@ -8,7 +8,7 @@ export { guardText, runText } from "./runs/run-words.ts";
 export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./runs/step-titles.ts";
 export { summaryWithJournal } from "./runs/summary-with-journal.ts";
 export { systemClock } from "./util/clock.ts";
-export { dayMs, humanDuration, milliseconds, readDuration } from "./util/duration.ts";
+export { dayMs, humanDuration, milliseconds, perRequest, readDuration } from "./util/duration.ts";
 export { explain, LightsoutError, messageOf } from "./util/errors.ts";
 export { isObject, present } from "./util/json.ts";
 export { forEachConcurrently } from "./util/loops.ts";

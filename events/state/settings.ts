@@ -73,6 +73,8 @@ export interface Drill {
   readonly offMs: number;
   readonly bootMs: number;
   readonly gpus: number;
+  /** The typical time of one request to the BMC. It changes with the BMC's load, so it serves only predictions, and sets no limit. */
+  readonly requestMs?: number;
   /** Set if only a sign of life proved the return. Such a drill does not count once there is a cluster. */
   readonly withoutCluster?: true;
   /** Set when a new mainboard was accepted. The drill no longer counts. */

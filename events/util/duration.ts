@@ -48,3 +48,6 @@ export function humanDuration(ms: number): string {
   const shown = parts.filter(([count]) => count > 0).slice(0, 2);
   return shown.map(([count, name]) => `${count}${name}`).join(" ");
 }
+
+/** A device's speed in words. Unlike `humanDuration`, it keeps tenths of a second. */
+export const perRequest = (ms: number): string => `${ms < 1000 ? humanDuration(ms) : `${Math.round(ms / 100) / 10}s`} per request`;

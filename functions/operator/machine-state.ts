@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
-import { type Drill, holdsCovering, ignoreDeviceFailure, personText } from "#events";
+import { type Drill, holdsCovering, ignoreDeviceFailure, personText, present } from "#events";
 import { drillLapsed } from "../shared/fleet/drills.ts";
 import { trustNow } from "../shared/fleet/restrictions.ts";
 import type { MachineFacts } from "../shared/fleet/status.ts";
@@ -88,8 +88,8 @@ export async function trustedNow({ name }: Machine, { runtime: { settings }, por
 export async function drillOf({ mains, name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
   const drill = await settings.drill(name);
   if (!drill) return undefined;
-  const { at, bootMs, gpus, offMs, run } = drill;
+  const { at, bootMs, gpus, offMs, requestMs, run } = drill;
   const lapsed = await drillLapsed(name, settings, ports);
   const untested = [...(drill.forceOff ? [] : (["force-off"] as const)), ...(mains && !drill.outlets ? (["outlets"] as const) : [])];
-  return { at, run, offMs, bootMs, gpus, ...(untested.length > 0 && { untested }), ...(lapsed === undefined ? {} : { lapsed }) };
+  return { at, run, offMs, bootMs, gpus, ...(untested.length > 0 && { untested }), ...present({ requestMs, lapsed }) };
 }

@@ -1,4 +1,4 @@
-import { type Drill, drillPassed, drillRequested, RefusedError, type Step, TerminalError } from "#events";
+import { type Drill, drillPassed, drillRequested, perRequest, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { hardwareOf } from "../shared/fleet/drills.ts";
@@ -16,6 +16,7 @@ import { switchOn } from "../shared/steps/switch-on.ts";
 import { wakeFirst } from "../shared/steps/wake-first.ts";
 import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 import { type Agreed, agreeToDrill } from "./steps/drill/agree.ts";
+import { measureBmcSpeed } from "./steps/drill/bmc-speed.ts";
 import { calibrate, withoutUnsentReboot } from "./steps/drill/calibrate.ts";
 import { proveOutlets, type Shown, switchOffForDrill } from "./steps/drill/drilled-outlets.ts";
 import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
@@ -74,11 +75,19 @@ export default defineRunbook(
     await uncordonWhenBack(machine, {}, step, ports);
     if (failure) throw failure;
 
-    await recordPass(machine, { ...graceful, ...shown }, forced === "proven", step, ports);
+    const speed = await measureBmcSpeed(machine, step, ports);
+    await recordPass(machine, { ...graceful, ...shown, ...speed }, forced === "proven", step, ports);
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
-    if (untested) step.endsAs(undefined, `Passed. The forced power-off was not tested, because ${untested}`);
+    step.endsAs(undefined, describePass(speed.requestMs, untested));
   },
 );
+
+function describePass(requestMs: number | undefined, untested: string | null): string {
+  const sentences = ["Passed"];
+  if (untested) sentences.push(`The forced power-off was not tested, because ${untested}`);
+  if (requestMs !== undefined) sentences.push(`The BMC takes ${perRequest(requestMs)}`);
+  return sentences.join(". ");
+}
 
 /** Cordons and drains the machine, and waits until its volumes are detached. Returns the pods that the drain could not evict. */
 async function drainForDrill(machine: string, wasAsleep: boolean, step: Step, ports: Ports): Promise<readonly string[]> {

@@ -30,6 +30,7 @@ describe.concurrent.for(transcribedKinds)("%s", (kind) => {
     const ran = await run(["--read-only"], { answer: () => "" });
     context.expect([ran.exit, ran.asked, host.count]).toEqual([0, [], untouched]);
     context.expect(ran.out).toContain("not tried  force off: --read-only");
+    context.expect(ran.out).toMatch(/the BMC takes [\d.]+m?s per request/);
     context.expect(ran.transcript().traffic.filter(({ isWrite }) => isWrite)).toEqual([]);
   });
 

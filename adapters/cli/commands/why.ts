@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Readiness, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
-import { guardText, humanDuration, listed, personText } from "#plain";
+import { guardText, humanDuration, listed, perRequest, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { blocking, guardLines, saysOf, trustLine, verdictVerbs } from "../journal.ts";
@@ -135,7 +135,8 @@ const untestedWords = {
 
 function drillLine(drill: DrillRow | undefined): string {
   if (!drill) return "never passed";
-  const { at, bootMs, gpus, lapsed, offMs } = drill;
-  const passed = `passed at ${at}: off in ${humanDuration(offMs)}, back in ${humanDuration(bootMs)}, ${gpus} GPUs`;
+  const { at, bootMs, gpus, lapsed, offMs, requestMs } = drill;
+  const speed = requestMs === undefined ? "" : `; the BMC took ${perRequest(requestMs)}`;
+  const passed = `passed at ${at}: off in ${humanDuration(offMs)}, back in ${humanDuration(bootMs)}, ${gpus} GPUs${speed}`;
   return lapsed === undefined ? passed : `${passed}. No longer valid: ${lapsed}`;
 }

@@ -25,6 +25,7 @@ export const drill = named(
       offMs: z.number(),
       bootMs: z.number(),
       gpus: z.int(),
+      requestMs: z.number().describe("the typical time of one request to the BMC").exactOptional(),
       untested: z
         .array(z.enum(["force-off", "outlets"]))
         .readonly()

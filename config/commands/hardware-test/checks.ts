@@ -10,6 +10,7 @@ import {
   LightsoutError,
   type Permit,
   pauseAfterRefusal,
+  perRequest,
   present,
   serialsIn,
   UnsupportedError,
@@ -118,9 +119,12 @@ const checks: Readonly<Record<CheckName, (subject: Subject) => Promise<HardwareF
     const can = [...(await power.capabilities(signal))].toSorted();
     return passed(can.join(", "), can);
   },
-  async "power-state"({ power, signal }) {
+  async "power-state"({ clock, power, signal }) {
+    // The earlier checks have logged in and found the system, so this reading is one request.
+    const askedAt = clock.mono();
     const { raw, state } = await power.state(signal);
-    return state === "unknown" ? { result: "failed", seen: `neither on nor off: ${raw}` } : passed(raw, state);
+    const seen = `${raw}; the BMC takes ${perRequest(clock.mono() - askedAt)}`;
+    return state === "unknown" ? { result: "failed", seen: `neither on nor off: ${raw}` } : passed(seen, state);
   },
   async activity({ power, signal }) {
     const { firmwareUpdate, raw, stagedUpdate, updatesUnknown } = await power.activity(signal);

@@ -1,4 +1,5 @@
 import { drillPassed, present, type Step } from "#events";
+import { measureBmcSpeed } from "../../power/steps/drill/bmc-speed.ts";
 import { calibrate } from "../../power/steps/drill/calibrate.ts";
 import type { Ports } from "../../shared/define/define.ts";
 import { hardwareOf } from "../../shared/fleet/drills.ts";
@@ -74,9 +75,10 @@ export async function drillAgain(machine: string, runStep: Step, ports: UpdatePo
   const back = await noteTime("note when it was back");
   await calibrate(machine, false, runStep, ports);
   const measured = { offMs: off - began, bootMs: back - off, gpus: ports.inventory.machine(machine).gpus };
+  const { requestMs } = await measureBmcSpeed(machine, step, ports);
   await step.run("store the result", async () => {
     const { outlets, startsWithMains } = (await ports.drills.of(machine)) ?? {};
-    await ports.drills.pass(machine, { run: runStep.self.run, hardware, ...measured, ...present({ outlets, startsWithMains }) });
+    await ports.drills.pass(machine, { run: runStep.self.run, hardware, ...measured, ...present({ outlets, requestMs, startsWithMains }) });
   });
   await runStep.emit("publish the passed drill", drillPassed, { machine, ...measured });
 }

@@ -89,6 +89,7 @@ export const recoveryTitles: TitleTable = {
     "check that it may still be forced off": "Check again whether to test the forced power-off",
     "invalidate its last drill": "Invalidate the previous drill",
     "read its boot signals": "Read the boot signals",
+    "measure the speed of its BMC": "Measure the speed of the BMC",
     "keep its calibration": "Store the boot signal calibration",
     "see whether it was agreed with others": "Check for an existing approval",
     "see that its outlets can be drilled": "Check that the outlets can be drilled",

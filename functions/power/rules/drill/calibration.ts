@@ -28,10 +28,18 @@ export function chooseSignal(before: BootSignals, samples: readonly Sample[]): F
     const movedAt = moves.indexOf(true);
     const firstMoved = samples[movedAt];
     if (!firstMoved || firstMoved.isAlive) return [];
+    // After such a gap, the signal may have changed with the orderly shutdown, which a crash does not have.
+    if (movedAt === downAt && firstMoved.at - lastAlive.at > maxGapMs) return [];
     const lastMoved = samples[moves.indexOf(false, movedAt) - 1];
     if (lastMoved && lastMoved.at - firstMoved.at < maxGapMs) return [];
     return [{ signal, delayMs: firstMoved.at - lastAlive.at, rebootMs: last.at - lastAlive.at }];
   });
   const waitOf = ({ delayMs }: Found): number => hungAfterMs({ delayMs, kexecMs: 0 });
   return candidates.toSorted((one, other) => waitOf(one) - waitOf(other))[0];
+}
+
+/** Why `chooseSignal` found nothing. */
+export function whyNoSignal(samples: readonly Sample[]): string {
+  const hasGap = samples.some(({ at }, index) => at - (samples[index - 1]?.at ?? at) > maxGapMs);
+  return hasGap ? "its BMC answered too slowly to show when a boot signal changes" : "no boot signal changed during its reboot";
 }

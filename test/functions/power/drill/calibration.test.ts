@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseSignal } from "#functions/power/rules/drill/calibration.ts";
+import { chooseSignal, whyNoSignal } from "#functions/power/rules/drill/calibration.ts";
 import { fastSite, name } from "../../recovery/fast-site.ts";
 
 /** One character for each 10 s. The machine answers at first and at last. */
@@ -35,4 +35,22 @@ test("a drill passes if no signal moves, and why says so", async () => {
   const { box, failover } = await fastSite({ post: 30, signal: { kind: "reset-time", delayMs: Number.POSITIVE_INFINITY } });
   expect(box.did.reboot).toBe(1);
   expect((await failover())?.shorten).toEqual([expect.stringContaining("no boot signal changed")]);
+});
+
+test.each([3000, 6000])("a drill stores and prints the speed of a BMC that takes %i ms, and calibrates", async (requestMs) => {
+  const { box, failover, pass, rig, runDrill } = await fastSite({ isDrilled: false, post: 60 });
+  box.volumes = [];
+  box.bmc.answerMs = requestMs;
+  const run = await runDrill();
+  expect(await rig.ended(run)).toBe("ok");
+  expect((await rig.ports.drills.of(name))?.requestMs).toBe(requestMs);
+  expect(JSON.stringify((await rig.journal(run)).at(-1))).toContain(`The BMC takes ${requestMs / 1000}s per request`);
+  await pass(60);
+  expect(await failover()).toMatchObject({ signal: "counter" });
+});
+
+test("a drill does not choose a signal that may have changed before the machine went silent", () => {
+  const signalsAt = (index: number) => ({ values: { log: "0111".charAt(index) }, firmware: "1" });
+  const samples = [..."+..+"].map((sign, index) => ({ at: index * 30_000, isAlive: sign === "+", signals: signalsAt(index) }));
+  expect([chooseSignal(signalsAt(0), samples), whyNoSignal(samples)]).toEqual([undefined, expect.stringContaining("too slowly")]);
 });
