@@ -29,3 +29,18 @@ test.for([
 ] as const)("the judge notices a missing guard %s", async ([guard, only]) => {
   expect((await simulate(history, { only, sabotage: without(guard) })).violations).toHaveLength(1);
 });
+
+// A short form of seed 7713382.
+test("a mark is hidden by a hang that takes the API in the same instant, but not by a later one", async () => {
+  const withoutApi = (...happenings) => ({
+    ...{ seed: 1, days: 0.01, machines: 6, processes: 1, oneControlPlane: true, quorumLoss: true },
+    happenings,
+  });
+  const atOnce = await simulate(withoutApi(happening(310, "another controller works on it", "cp-1", 1200, 2)), { settles: false });
+  expect(atOnce).toMatchObject({ acts: 2, violations: [] });
+
+  const later = withoutApi(happening(310, "another controller works on it", "cp-1", 1200, 5), happening(340, "hangs", "cp-1"));
+  expect(await simulate(later, { settles: false })).toMatchObject({ acts: 0, violations: [] });
+  const { violations } = await simulate(later, { only: noMaintenanceIsCut, sabotage: without("quorum-loss"), settles: false });
+  expect(violations).toHaveLength(1);
+});

@@ -100,8 +100,9 @@ export const byOthers = {
       maintenance.set(box, scene.observed.now());
       hiddenMarks.add(box);
       const reveal = (): void => (scene.world.api.reachable ? void hiddenMarks.delete(box) : scene.later(1, reveal));
-      reveal();
       if (nth % 2 === 0) hang(scene, box);
+      // The hang comes first, because it may take the API with it before any watch delivers the mark.
+      reveal();
       scene.later(lasts, () => {
         maintenance.delete(box);
         delete node.labels[tupprLabel];

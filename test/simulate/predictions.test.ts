@@ -46,6 +46,22 @@ test("a reload excuses nothing, nor does the loss of the API with the only contr
   expect(predictions?.checked).toEqual({ recover: 1 });
 });
 
+// A short form of seed 7713379.
+test("the recovery of a control plane must ask if Lightsout loses its route to the last witness", async () => {
+  const happenings = [
+    happening(60, "off --hard", "cp-2"),
+    happening(300, "hangs", "cp-3"),
+    happening(340, "the route to the control planes fails", "cp-1", 1500),
+  ];
+  const history = { ...historyWith(...happenings), days: 0.015, quorumLoss: true };
+  const { predictions, story, violations } = await simulate(history, { settles: false });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(predictions).toEqual({ checked: { recover: 1 }, excused: {}, matchedAnyway: 0 });
+
+  const sabotage = { functions: (functions) => functions.map((spec) => (spec.id === "quorum-lost" ? { ...spec, handler() {} } : spec)) };
+  expect((await simulate(history, { only: matchesPrediction, sabotage, settles: false })).violations).toHaveLength(1);
+});
+
 test("a machine that comes back without Lightsout is not counted as checked", async () => {
   const { predictions } = await simulate(historyWith(happening(900, "panics and restarts", "worker-1")), { settles: false });
   expect(predictions).toEqual({ checked: {}, excused: { "came-back": 1 }, matchedAnyway: 1 });

@@ -26,6 +26,8 @@ interface Outcome {
   readonly isAsking: boolean;
   /** It is off, and Lightsout has not switched it off. */
   readonly isFoundOff: boolean;
+  /** Lightsout has no route to the control planes, so none of them can confirm that this one has failed. */
+  readonly lacksWitness: boolean;
   readonly ageMs: number;
 }
 
@@ -35,10 +37,12 @@ const notRecovered = ({ ageMs, isBack, isSwitched }: Outcome): Verdict =>
   isSwitched ? "differs" : isBack || ageMs >= quietMs ? "matches" : undefined;
 const inTime = (isMet: boolean, { ageMs }: Outcome): Verdict => (isMet ? "matches" : ageMs >= outcomeMs ? "differs" : undefined);
 
+/** Someone may be working on a machine that is found off, and a control plane without a witness may be healthy. */
+const rightlyAsks = ({ isAsking, isFoundOff, lacksWitness }: Outcome): boolean => isAsking && (isFoundOff || lacksWitness);
+
 /** What each state promises. A machine may always come back by itself. */
 const promises: Readonly<Record<Exclude<Readiness["state"], "unknown">, (outcome: Outcome) => Verdict>> = {
-  // Someone may be working on a machine that is found off, so its recovery asks.
-  recover: (outcome) => inTime(outcome.isBack || outcome.isStillCutOff || (outcome.isFoundOff && outcome.isAsking), outcome),
+  recover: (outcome) => inTime(outcome.isBack || outcome.isStillCutOff || rightlyAsks(outcome), outcome),
   ask: (outcome) => (outcome.isSwitched ? "differs" : inTime(outcome.isBack || outcome.isAsking, outcome)),
   observe: notRecovered,
   blocked: notRecovered,
@@ -62,6 +66,7 @@ export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, s
     isStillCutOff: observed.cutOff.has(box.name) && box.did.off > offs && box.power() === "on",
     isAsking: asking.has(box.name),
     isFoundOff: box.power() === "off" && sent.length === 0,
+    lacksWitness: box.host.isUnrouted === true,
     ageMs: observed.now() - at,
   };
 }
