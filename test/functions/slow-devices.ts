@@ -44,6 +44,9 @@ export interface SlowDevices {
   setBmc(machine: string, traits: BmcTraits): void;
   /** How many requests were sent to this machine's BMC. */
   requestsTo(machine: string): number;
+  /** How many calls this machine's BMC has missed because of its trait `misses`. */
+  missedBy(machine: string): number;
+  traitsOf(machine: string): BmcTraits;
   /**
    * The world's ports as one process sees them. Call this for each process, with its clock: each has its own queue for a BMC, and a process
    * that dies in the middle of a request never frees that queue.
@@ -52,7 +55,7 @@ export interface SlowDevices {
 }
 
 /** What all processes share about one BMC. */
-type Bmc = { traits: BmcTraits; calls: number; requests: number };
+type Bmc = { traits: BmcTraits; calls: number; missed: number; requests: number };
 type Call = (...args: unknown[]) => Promise<unknown>;
 
 /** How long the drivers wait for a connection. */
@@ -68,11 +71,13 @@ const amtSpacingMs = 1000;
  */
 export function createSlowDevices(initial: Conditions = {}): SlowDevices {
   const conditions = { ...initial };
-  const bmcOf = onceEach((): Bmc => ({ traits: Object.create(conditions), calls: 0, requests: 0 }));
+  const bmcOf = onceEach((): Bmc => ({ traits: Object.create(conditions), calls: 0, missed: 0, requests: 0 }));
   return {
     set: (changes) => void Object.assign(conditions, changes),
     setBmc: (machine, traits) => void Object.assign(bmcOf(machine).traits, traits),
     requestsTo: (machine) => bmcOf(machine).requests,
+    missedBy: (machine) => bmcOf(machine).missed,
+    traitsOf: (machine) => bmcOf(machine).traits,
     portsOf(world, clock) {
       const { power } = world.ports;
       const silent = withSilentPeers(world.ports, clock);
@@ -127,7 +132,9 @@ function missesNextCall(machine: string, bmc: Bmc): boolean {
   const { misses, seed = 1 } = bmc.traits;
   if (!misses) return false;
   bmc.calls += 1;
-  return hash("sha256", `${seed} ${machine} ${bmc.calls}`, "buffer").readUInt32BE() / 2 ** 32 < misses;
+  const isMissed = hash("sha256", `${seed} ${machine} ${bmc.calls}`, "buffer").readUInt32BE() / 2 ** 32 < misses;
+  if (isMissed) bmc.missed += 1;
+  return isMissed;
 }
 
 const isSilence = (error: unknown): boolean =>

@@ -2,6 +2,7 @@ import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { type Site, takesAway } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
+import { isUnplugged } from "./slow-bmcs.ts";
 
 /** The readiness of a machine just before it failed. */
 export interface Prediction {
@@ -42,9 +43,10 @@ const unnoticedMs = { machine: 10 * minuteMs, site: 2 * minuteMs };
 const budgetWindowsMs = { machine: [6 * hourMs, 24 * hourMs, 7 * 24 * hourMs], fleet: [24 * hourMs] };
 
 /** The true state of everything about a machine that a recovery depends on, apart from the machine's own failure. */
-function conditionsOf({ bmc, node, outlets, pods, sickness, system }: FakeMachine): string {
+function conditionsOf(box: FakeMachine): string {
+  const { bmc, node, outlets, pods, sickness, system } = box;
   return JSON.stringify([
-    [bmc.silent, bmc.hung, bmc.looseLed, bmc.reads, bmc.activity.update, system.faults.silent, node.exists],
+    [bmc.silent || isUnplugged(box), bmc.hung, bmc.looseLed, bmc.reads, bmc.activity.update, system.faults.silent, node.exists],
     outlets.map(({ deviceId, feeds, silent }) => [deviceId, feeds, silent]),
     [node.workMarks, node.conditions, Object.keys(node.labels).filter((label) => label.endsWith("/upgrading"))],
     sickness.all().map(({ kind }) => kind),

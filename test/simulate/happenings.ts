@@ -29,6 +29,7 @@ import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
+import { withDarkBmcs } from "./slow-bmcs.ts";
 import { withStarts } from "./starts.ts";
 import { inSystems } from "./systems.ts";
 import { ofLightsout } from "./upgrades.ts";
@@ -92,6 +93,7 @@ const kinds = {
   ...inFirmware,
   ...inRemovals,
   ...withStarts,
+  ...withDarkBmcs,
 };
 export type What = keyof typeof kinds;
 

@@ -112,6 +112,8 @@ export interface Observed extends ExceptionCounter {
   readonly ordered: ReadonlyMap<string, number>;
   readonly wanted: ReadonlyMap<string, Wanted>;
   readonly holds: ReadonlyMap<string, number>;
+  /** The trust that a person has last set for each machine. */
+  readonly trust: Map<string, string>;
   readonly retired: ReadonlyMap<string, number>;
   /** The boot id with which a person last shut each machine down from its console. */
   readonly shutDownByHand: Map<string, string>;
@@ -185,6 +187,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       holds.delete(name);
       endedBy.delete(name);
     },
+    "trust-changed": ({ name = "", trust = "" }) => void observed.trust.set(name, trust),
     "node-retired": ({ machine = "" }) => void retired.set(machine, now()),
     "off-attested": ({ machine = "" }) => void observed.attested.add(machine),
     "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run)),
@@ -209,6 +212,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     ...createExceptionCounter(disabled),
     now,
     mistakenAt: new Map(),
+    trust: new Map(),
     liedAt: new Map(),
     gpuFailures: [],
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },

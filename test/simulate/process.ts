@@ -5,7 +5,7 @@ import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
 import type { Resolver } from "#adapters/dns/port.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
-import type { SiteStatus, WhyPod } from "#adapters/operator/port.ts";
+import type { SiteStatus, Why, WhyPod } from "#adapters/operator/port.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { parseConfig } from "#config/load.ts";
@@ -157,6 +157,7 @@ export interface Sabotage {
   readonly chat?: (chat: Chat) => Chat;
   readonly talos?: (talos: TalosMachines) => TalosMachines;
   readonly status?: (status: SiteStatus) => SiteStatus;
+  readonly why?: (why: Why) => Why;
 }
 
 /** One process of Lightsout. */
@@ -168,6 +169,8 @@ export interface Process {
   submit(type: string, data: object, id: string): Promise<Accepted>;
   /** Runs a command of the command line against its API. `undefined` if the process gives no answer. */
   type(command: string): Promise<Typed | undefined>;
+  /** What `lightsout why` says about a machine. `undefined` if the process gives no answer. */
+  why(machine: string): Promise<Why | undefined>;
   /** What `lightsout why pod` says about a pending pod. */
   whyPod(pod: string): Promise<WhyPod | undefined>;
   /** What `lightsout status` shows. `undefined` if the process gives no answer. */
@@ -187,7 +190,7 @@ export interface Process {
 }
 
 /** The part of a process that a reload replaces. */
-type Serving = Pick<Process, "worker" | "submit" | "type" | "triggers" | "whyPod" | "status"> & { close: Stop };
+type Serving = Pick<Process, "worker" | "submit" | "type" | "triggers" | "why" | "whyPod" | "status"> & { close: Stop };
 
 /** How often a process polls the site and renews its lease, in milliseconds. */
 export interface Pace {
@@ -322,6 +325,7 @@ export async function startProcess(options: {
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
       type: createTerminal({ ...operator, accept: (event) => options.onTyped(event, (id) => operator.accept({ ...event, id })) }, outside),
       triggers: openTriggers({ alertmanager }, { worker, inventory: ports.inventory, readinessOf }),
+      why: (machine) => operator.why(machine).then(sabotage.why),
       whyPod: (pod) => operator.whyPod(pod),
       status: () => operator.status().then(sabotage.status),
       async close() {
@@ -344,6 +348,7 @@ export async function startProcess(options: {
     },
     submit: (...event) => serving.submit(...event),
     // A process that dies or stands still meanwhile gives no answer.
+    why: (machine) => withinOr(outside, 60_000, serving.why(machine), undefined),
     whyPod: (pod) => Promise.race([serving.whyPod(pod), outside.sleep(1000).then(() => undefined)]),
     // Its calls must not use up those after which the process is to die.
     status: async () => (Number.isFinite(callsLeft) ? undefined : await withinOr(outside, 15_000, serving.status(), undefined)),

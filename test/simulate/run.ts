@@ -1,6 +1,8 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command, InvalidArgumentError } from "commander";
 import { whole } from "#test/whole.ts";
@@ -11,7 +13,7 @@ import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /** Seeds from here on have every kind of happening. */
-const newestSeeds = 7_000_000;
+const newestSeeds = 8_000_000;
 
 function positive(text: string): number {
   if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);
@@ -23,15 +25,17 @@ function positive(text: string): number {
  * history violates an invariant, it is shrunk and printed with the command that reproduces it. The last line is JSON. The exit code is 0 if
  * no invariant was violated.
  */
-const { days, seed, seeds, shrink } = new Command("simulate")
+const { days, seed, seeds, shrink, stories } = new Command("simulate")
   .option("--seed <number>", "the first seed; the same seed makes the same history", whole(0), newestSeeds + (Date.now() % 1_000_000))
   .option("--seeds <number>", "how many histories, of as many seeds from there on", whole(1), 10)
   .option("--days <number>", "how long each history is, such as 0.5", positive, 3)
   .option("--no-shrink", "only name the violations; shrinking takes minutes for each")
+  .option("--stories <folder>", "write the whole story of each history to <folder>/<seed>.txt")
   .parse()
-  .opts<{ seed: number; seeds: number; days: number; shrink: boolean }>();
+  .opts<{ seed: number; seeds: number; days: number; shrink: boolean; stories?: string }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
+if (stories) mkdirSync(stories, { recursive: true });
 say(`seeds ${seed} to ${seed + seeds - 1}, ${days} days each`);
 
 // Loaded late, so that a wrong argument is refused at once.
@@ -94,6 +98,7 @@ const answers = Array.from({ length: seeds }, (_, index) => ask({ history: whole
 for (const answer of answers) answer.catch(() => undefined);
 for (const answer of answers) {
   const { history, result } = await answer;
+  if (stories) writeFileSync(join(stories, `${history.seed}.txt`), `${result.story.join("\n")}\n`);
   acts += result.acts;
   counts.push(result.exceptions);
   if (result.predictions) predictions.push(result.predictions);

@@ -1,5 +1,6 @@
 import type { EventStore, RunSummary } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
+import type { SlowDevices } from "#test/functions/slow-devices.ts";
 import type { Observed } from "./observed.ts";
 import type { OnCall } from "./on-call.ts";
 import type { Process } from "./process.ts";
@@ -7,6 +8,7 @@ import type { Process } from "./process.ts";
 /** The parts of the simulation that happenings can read and change. */
 export interface Scene {
   readonly world: FakeWorld;
+  readonly bmcs: SlowDevices;
   readonly store: EventStore;
   readonly clock: FakeClock;
   readonly observed: Observed;

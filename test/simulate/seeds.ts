@@ -21,6 +21,7 @@ import { withQuorumLoss } from "./quorum-loss.ts";
 import { withRollouts } from "./rollouts.ts";
 import { withSettledPhase } from "./settled-seeds.ts";
 import type { History } from "./simulation.ts";
+import { withSlowBmcs } from "./slow-bmcs.ts";
 import { withUpgrades } from "./upgrades.ts";
 import { withWrongGuesses } from "./wrong-guesses.ts";
 
@@ -50,6 +51,7 @@ const additions: readonly ((history: History) => History)[] = [
   withFirmwareAndRemovals,
   withSettledPhase,
   withEvictions,
+  withSlowBmcs,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

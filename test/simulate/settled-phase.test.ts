@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { defineFunction, nodeLost } from "#functions/mod.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { lasting } from "./exception-histories.ts";
+import { evictionIsOnTime, failoverIsOnTime } from "./failover-times.ts";
 import { happening } from "./kept.ts";
 import { failedTogether } from "./mass-failures.ts";
 import { hasty, instead, without, withUnknownGuard } from "./sabotage.ts";
@@ -12,6 +13,7 @@ import { firstWithSettledPhase } from "./settled-seeds.ts";
 import { withSilentPeers } from "./silent-peers.ts";
 import { simulate } from "./simulation.ts";
 import { noBootIsCut } from "./starts.ts";
+import { readinessIsTrue } from "./true-obstacles.ts";
 
 const day = 86_400;
 const settling = (phase, site = {}) =>
@@ -20,14 +22,18 @@ const settling = (phase, site = {}) =>
 /** A machine whose cable is out during a power cycle, for longer than a boot may take. */
 const comingLate = settling({ happenings: [happening(0, "cycle --hard", "worker-2"), happening(15, "is cut off", "worker-2", 1500)] });
 
+const fast = { evicts: true, fastPaths: true, pace: "leases" };
+const fastWithSlowBoots = settling({}, { ...fast, slowBoots: true });
+
 test.for([
+  ["a worker with a fast failover and an early eviction", fastWithSlowBoots],
   ["a worker beside one that came late from a power cycle", comingLate],
   ["a worker beside an unanswered question", settling({ happenings: [happening(0, "loses power", "worker-2", day)] })],
   ["the only control plane", settling({ machine: "cp-1" }, { oneControlPlane: true, quorumLoss: true })],
 ])("the settled phase predicts the recovery of %s", async ([, history]) => {
   const { settled, story, violations } = await simulate(history, { settles: false });
   expect(violations, story.join("\n")).toEqual([]);
-  expect(settled).toEqual({ predicted: "recover", matches: true });
+  expect(settled).toMatchObject({ predicted: "recover", matches: true });
 });
 
 const unlisted = { state: "blocked", code: "budget", class: "fault", machines: ["worker-2"] };
@@ -38,7 +44,28 @@ const everAsking = defineFunction({ id: "asks", apiVersion: 2, on: nodeLost, tim
 });
 const longWindow = (config) => ({ ...config, guards: { ...config.guards, storm: { ...config.guards.storm, window: "24h" } } });
 
+const blaming = (code) => ({
+  ...withUnknownGuard,
+  status: (status) => ({ ...status, unprotected: [{ state: "blocked", code, class: "chosen", reason: code, machines: ["worker-1"] }] }),
+});
+const idling = (...names) => ({ controller: (one) => (names.includes(one.name) ? { ...one, reconcile: async () => 60_000 } : one) });
+const inventingObstacle = { ...idling("silences"), why: (why) => ({ ...why, eviction: { ...why.eviction, obstacle: "it is on hold" } }) };
+const promisingLittle = { why: (why) => ({ ...why, failover: { ...why.failover, hungMs: 600_000 } }) };
+
 test.for([
+  ["recovers nothing, and blames a hold that nobody has set", readinessIsTrue, blaming("hold"), settling({})],
+  ["recovers nothing, and blames a freeze that nobody has set", readinessIsTrue, blaming("freeze"), settling({})],
+  ["recovers nothing, and blames a budget that is unused", readinessIsTrue, blaming("budget"), settling({})],
+  [
+    "overlooks a machine's trust",
+    readinessIsTrue,
+    { status: (status) => ({ ...status, unprotected: [] }) },
+    settling({ happenings: [happening(0, "trust", "worker-2")] }),
+  ],
+  ["has neither a fast failover nor an early eviction", evictionIsOnTime, idling("late-leases", "silences"), settling({}, fast)],
+  ["has no fast failover", failoverIsOnTime, idling("late-leases"), fastWithSlowBoots],
+  ["evicts nothing, and blames a hold that nobody has set", evictionIsOnTime, inventingObstacle, settling({}, fast)],
+  ["predicts far more time than it needs", failoverIsOnTime, promisingLittle, settling({})],
   ["does not recover as predicted", matchesWhenSettled, withUnknownGuard, settling({})],
   ["does not recover during reloads", reloadDelaysNothing, withUnknownGuard, settling({ reloads: true })],
   ["lists no unprotected machine", unprotectedIsListed, { status: (status) => ({ ...status, unprotected: [unlisted] }) }, settling({})],

@@ -3,6 +3,7 @@ import { dayMs, hourMs, minuteMs } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { causesOf, isMeantToServe } from "./causes.ts";
 import { cannotSwitch, failsAfterBoot, mayBudgetReturn, type Prediction } from "./excuses.ts";
+import { evictionIsOnTime, failoverIsOnTime, runMovablePods, timeFailover } from "./failover-times.ts";
 import type { Happening } from "./happenings.ts";
 import { useBudget } from "./invariants.ts";
 import { happening } from "./kept.ts";
@@ -11,9 +12,11 @@ import type { Scene } from "./scene.ts";
 import { answerWhatIsAsked, repair } from "./settle.ts";
 import { findOutlasted, findOutOfService, healthyMachinesServe, nothingOutlastsItsReason } from "./settled-leftovers.ts";
 import type { Story } from "./story.ts";
+import { findUntrueReadiness, readinessIsTrue } from "./true-obstacles.ts";
 
 export const matchesWhenSettled = "in a settled site, the outcome of a hang matches the readiness before it";
 export const unprotectedIsListed = "in a settled site, a machine that is not protected is on the list, unless someone chose that";
+export const apiReturns = "in a settled site, the API is back once people have followed Lightsout's advice";
 export const reloadDelaysNothing = "a reload delays no recovery";
 
 /** The end of a history, in which only lasting faults remain and then one machine hangs. */
@@ -33,6 +36,8 @@ export interface SettledResult {
   /** The readiness of the machine that hung. `none`: no machine served, so none could hang. */
   readonly predicted: string;
   readonly matches: boolean;
+  /** Set if the times of its pods were compared with `why`. */
+  readonly isTimed?: true;
 }
 
 interface Stage {
@@ -53,10 +58,7 @@ const maxWaitMs = 4 * hourMs;
 /** The machines that serve, and whose recovery would meet no fault that readiness cannot know. */
 function candidates(scene: Scene): readonly FakeMachine[] {
   const isSound = (box: FakeMachine) => causesOf(box).length === 0 && !failsAfterBoot(box, scene) && !cannotSwitch(box, scene);
-  // A machine of a pool may fall asleep at any time.
-  return scene.world
-    .machines()
-    .filter((box) => box.facts.pool !== "gpu" && serves(box, scene) && isMeantToServe(box, scene) && isSound(box));
+  return scene.world.machines().filter((box) => serves(box, scene) && isMeantToServe(box, scene) && isSound(box));
 }
 
 /** Whether a lasting fault could keep the API down. Nothing is predicted without the API, so such a fault is left out. */
@@ -72,9 +74,9 @@ function disturbedAt({ observed }: Scene): number {
 }
 
 /** Ends the temporary faults. Open questions stay, and people help only until the API is back. */
-async function stopFaults({ resets }: SettledPhase, { pass, play, scene, story }: Stage): Promise<boolean> {
-  const { clock, processes, world } = scene;
-  const begunAt = clock.mono();
+async function stopFaults({ resets }: SettledPhase, stage: Stage): Promise<boolean> {
+  const { pass, play, scene, story } = stage;
+  const { processes, world } = scene;
   scene.isRepaired = true;
   for (let minute = 0; minute === 0 || (scene.isPending() && minute < lastSteps.untilMinute); minute += 1) {
     if (minute >= lastSteps.hurriedFromMinute) scene.runPending();
@@ -88,6 +90,13 @@ async function stopFaults({ resets }: SettledPhase, { pass, play, scene, story }
     const isReset = box.power() === "on" && (resets || (!world.api.reachable && box.facts.role === "control-plane"));
     if (isStuck && isReset) play(happening(0, "reboots", box.name));
   }
+  return await restoreApi(stage);
+}
+
+/** If the API stays down, people follow Lightsout's advice until it is back. */
+async function restoreApi({ pass, scene }: Stage): Promise<boolean> {
+  const { clock, world } = scene;
+  const begunAt = clock.mono();
   if (!world.api.reachable && !(await pass(5 * minuteMs))) return false;
   // The first answer is the one of a full hour, which also restarts a machine.
   for (let tenMinutes = 5; !world.api.reachable && clock.mono() - begunAt < maxWaitMs; tenMinutes += 1) {
@@ -153,17 +162,23 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
     if (!endsQuorum(next, scene)) play(next);
   }
   if (!(await waitForCalm(stage))) return undefined;
+  const { api } = scene.world;
+  if (!api.reachable && !((await restoreApi(stage)) && (await waitForCalm(stage)))) return undefined;
+  if (!api.reachable) {
+    wrong(apiReturns, `the API is still down after ${maxWaitMs / hourMs} hours`);
+    return { predicted: "none", matches: false };
+  }
 
-  // Without the API, Lightsout cannot see that a machine is back.
-  const status = scene.world.api.reachable ? await statusNow(scene) : undefined;
+  const status = await statusNow(scene);
   if (status) {
     wrong(nothingOutlastsItsReason, await findOutlasted(status, scene));
     wrong(healthyMachinesServe, await findOutOfService(scene));
+    for (const one of candidates(scene)) wrong(readinessIsTrue, findUntrueReadiness(one, readinessIn(status, one.name), scene));
   }
 
-  const all = candidates(scene);
+  const all = candidates(scene).filter(({ facts }) => facts.pool !== "gpu" || phase.machine.startsWith("gpu-"));
   const box = all.find(({ name }) => name >= phase.machine) ?? all[0];
-  if (!box || !scene.world.api.reachable) return { predicted: "none", matches: true };
+  if (!box) return { predicted: "none", matches: true };
   const readiness = status && readinessIn(status, box.name);
   if (!readiness || readiness.state === "unknown") {
     wrong(matchesWhenSettled, `${box.name} has no prediction: ${readiness?.reason ?? "no instance answered"}`);
@@ -172,18 +187,28 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
   wrong(unprotectedIsListed, findUnlisted(status, scene));
   const { state } = readiness;
   story.tell("judge", `${box.name} is predicted as ${state}${readiness.reason ? `: ${readiness.reason}` : ""}`);
+  const isTimed = state === "recover" && runMovablePods(box, scene);
+  const why = isTimed ? await scene.processes.find((process) => process.state === "up")?.why(box.name) : undefined;
+  const compareTimes = isTimed ? timeFailover(box, why, scene) : undefined;
   const prediction = { at: scene.observed.now(), box, offs: box.did.off, isInStorm: false, readiness: { ...readiness, state } };
   const matches = await judgeHang(stage, prediction, phase.reloads ?? false);
-  return matches === undefined ? undefined : { predicted: state, matches };
+  const times = compareTimes?.();
+  if (matches === undefined) return undefined;
+  if (!matches || !times) return { predicted: state, matches };
+  story.tell("judge", `the pods of ${box.name} were ${times.summary}`);
+  wrong(failoverIsOnTime, times.failover);
+  wrong(evictionIsOnTime, times.eviction);
+  return { predicted: state, matches: !times.failover && !times.eviction, isTimed: true };
 }
 
 /** The settled phases of all histories: how many there were, by prediction, and how many did not match. */
 export function sumSettled(results: readonly SettledResult[]): { phases: number; mismatches: number; lines: string[] } {
   const phases = results.filter(({ predicted }) => predicted !== "none").length;
   const mismatches = results.filter(({ matches }) => !matches).length;
+  const timed = results.filter(({ isTimed }) => isTimed).length;
   const rows = [...Map.groupBy(results, ({ predicted }) => predicted)].map(([predicted, group]) => {
     const name = predicted === "none" ? "nothing could hang" : predicted;
     return `  ${name.padEnd(22)}${String(group.length).padStart(8)}`;
   });
-  return { phases, mismatches, lines: [`Settled phases: ${phases}, with ${mismatches} mismatches`, ...rows] };
+  return { phases, mismatches, lines: [`Settled phases: ${phases}, of which ${timed} were timed, with ${mismatches} mismatches`, ...rows] };
 }

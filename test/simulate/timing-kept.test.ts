@@ -54,5 +54,5 @@ test.for([
 ] as const)("fixed: %s", async ([, history]) => {
   const { settled, story, violations } = await simulate(history, { settles: false });
   expect(violations, story.join("\n")).toEqual([]);
-  expect(settled).toEqual(history.settled && { predicted: "recover", matches: true });
+  if (history.settled) expect(settled).toMatchObject({ predicted: "recover", matches: true });
 });

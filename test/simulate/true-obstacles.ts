@@ -1,0 +1,153 @@
+// What really stands in the way of a recovery in a settled site. Nothing here reads Lightsout's store or asks its guards.
+import type { Readiness } from "#adapters/operator/port.ts";
+import { dayMs, hourMs, minuteMs } from "#events";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import { isMeantToServe } from "./causes.ts";
+import { type Site, takesAway } from "./invariants.ts";
+import { controlPlanesIn } from "./maintenance.ts";
+import type { SeenRun } from "./observed.ts";
+import { hasMark } from "./others-work.ts";
+import { fed } from "./outlets.ts";
+
+export const readinessIsTrue = "in a settled site, a machine's readiness follows from what is true in the world";
+
+interface Obstacle {
+  readonly what: string;
+  /** The states of readiness that it explains, with their codes. */
+  readonly explains: Partial<Record<Readiness["state"], readonly string[]>>;
+  /** It rules out an automatic recovery. Otherwise, that depends on what Lightsout has seen of it. */
+  readonly isCertain?: true;
+  /** It also explains why no pod is evicted early. */
+  readonly stopsEviction?: true;
+  exists(box: FakeMachine, site: Site): boolean;
+}
+
+const runsOn = ({ name }: FakeMachine, { observed }: Site): SeenRun[] =>
+  [...observed.runs.values()].filter(({ machine }) => machine === name);
+
+const isControlPlane = ({ facts }: FakeMachine): boolean => facts.role === "control-plane";
+
+function isNeededForQuorum(box: FakeMachine, { world }: Site): boolean {
+  const all = controlPlanesIn(world);
+  return isControlPlane(box) && 2 * all.filter((other) => other !== box && other.up()).length <= all.length;
+}
+
+function hasSpentBudget({ name }: FakeMachine, { observed }: Site): boolean {
+  const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
+  const unrequested = restarts.filter(({ run }) => !observed.runs.get(run)?.isOrdered || observed.runs.get(run)?.isOfSite);
+  const own = unrequested.filter(({ machine }) => machine === name);
+  const within = (windowMs: number, sent = own): number => sent.filter(({ at }) => observed.now() - at < windowMs).length;
+  return within(6 * hourMs) >= 2 || within(dayMs) >= 3 || within(7 * dayMs) >= 5 || within(dayMs, unrequested) >= observed.fleetBudget;
+}
+
+/** Whether other machines are still down that failed together, or one whose failure or recovery was within the last hour. */
+function hasMassFailure(_: FakeMachine, site: Site): boolean {
+  const down = site.world.machines().filter((box) => !box.reports() && isMeantToServe(box, site));
+  const areTogether = (one: FakeMachine, other: FakeMachine) => one !== other && Math.abs(one.lastReport() - other.lastReport()) < hourMs;
+  return down.some((one) => site.observed.now() - one.lastReport() < hourMs || down.some((other) => areTogether(one, other)));
+}
+
+/** Lightsout freezes the site if another machine falls silent when it cuts one, because their BMCs may have been swapped. */
+const mayHaveCutAnother = (_: FakeMachine, { observed }: Site): boolean =>
+  observed.sent.some(
+    (cut) =>
+      takesAway.has(cut.verb) &&
+      observed.failures.some(({ at, machine }) => machine !== cut.machine && Math.abs(at - cut.at) < 2 * minuteMs),
+  );
+
+const obstacles: readonly Obstacle[] = [
+  {
+    what: "someone has frozen the site",
+    explains: { blocked: ["freeze"] },
+    isCertain: true,
+    stopsEviction: true,
+    exists: (_, { observed }) => (observed.frozen ?? observed.stopped) !== undefined,
+  },
+  {
+    what: "someone has set its trust to ask",
+    explains: { ask: ["trust"] },
+    isCertain: true,
+    stopsEviction: true,
+    exists: ({ name }, { observed }) => observed.trust.get(name) === "ask",
+  },
+  {
+    what: "it is a pet, or runs one",
+    explains: { ask: ["pet"] },
+    isCertain: true,
+    stopsEviction: true,
+    exists: ({ facts, pods }) => facts.pet || pods.some(({ irreplaceable }) => irreplaceable === "pet"),
+  },
+  {
+    what: "another controller has marked its Node",
+    explains: { ask: ["maintenance"], blocked: ["maintenance"] },
+    isCertain: true,
+    stopsEviction: true,
+    exists: hasMark,
+  },
+  {
+    what: "nothing can cut its power",
+    explains: { blocked: ["no-bmc", "wake-only"] },
+    isCertain: true,
+    exists: ({ facts }) => !facts.mains && facts.bmc?.kind !== "redfish",
+  },
+  {
+    what: "its outlets were never proven, or were used since",
+    explains: { ask: ["mains", "undrilled", "drill-lapsed"] },
+    exists: ({ facts, name, writes }) => !facts.bmc && facts.mains !== undefined && (!fed[name]?.drilled || writes.length > 0),
+  },
+  {
+    what: "a drill or a firmware update has not succeeded",
+    explains: { ask: ["drill-lapsed", "firmware"] },
+    exists: (box, site) => runsOn(box, site).some((run) => ["drill", "firmware-update"].includes(run.function) && !run.ok),
+  },
+  {
+    what: "its BMC has reported a false Off",
+    explains: { blocked: ["bmc-disproved"] },
+    exists: ({ name }, { observed }) => observed.liedAt.has(name),
+  },
+  {
+    what: "etcd needs it for its quorum",
+    explains: { ask: ["quorum", "few-control-planes"] },
+    exists: isNeededForQuorum,
+  },
+  {
+    what: "a run works on another control plane",
+    explains: { blocked: ["quorum"] },
+    exists: (box, site) =>
+      isControlPlane(box) && controlPlanesIn(site.world).some((other) => other !== box && runsOn(other, site).some(({ ended }) => !ended)),
+  },
+  {
+    what: "a run on it is unfinished, or its last one has not succeeded",
+    explains: { blocked: ["parked", "quarantined"] },
+    stopsEviction: true,
+    exists(box, site) {
+      const runs = runsOn(box, site);
+      return runs.some(({ ended }) => !ended) || runs.findLast(({ acts }) => acts.size > 0)?.ok === false;
+    },
+  },
+  { what: "a restart budget is used up", explains: { blocked: ["budget"] }, exists: hasSpentBudget },
+  { what: "other machines have failed together", explains: { blocked: ["storm", "burst"] }, stopsEviction: true, exists: hasMassFailure },
+  { what: "a machine failed while another was cut", explains: { blocked: ["freeze"] }, exists: mayHaveCutAnother },
+  {
+    what: "it has failed three times in a day",
+    explains: {},
+    stopsEviction: true,
+    exists: ({ name }, { observed }) =>
+      observed.failures.filter(({ at, machine }) => machine === name && observed.now() - at < dayMs).length >= 3,
+  },
+];
+
+/** Describes a readiness that blames something that does not exist, or that overlooks a certain obstacle. */
+export function findUntrueReadiness(box: FakeMachine, { code = "", reason, state }: Readiness, site: Site): string | undefined {
+  const present = obstacles.filter(({ exists }) => exists(box, site));
+  if (state === "recover") {
+    const overlooked = present.find(({ isCertain }) => isCertain);
+    return overlooked && `${box.name} is predicted as recover, although ${overlooked.what}`;
+  }
+  if (present.some(({ explains }) => explains[state]?.includes(code))) return undefined;
+  const truth = present.map(({ what }) => what).join("; ") || "nothing stands in the way";
+  return `${box.name} is predicted as ${state} (${code}: ${reason}), but in the world ${truth}`;
+}
+
+export const mayStopEviction = (box: FakeMachine, site: Site): boolean =>
+  obstacles.some(({ exists, stopsEviction }) => stopsEviction && exists(box, site));
