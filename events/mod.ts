@@ -241,6 +241,7 @@ export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNee
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
+export { backstop, withBackstop } from "./runtime/run/limits.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { overdueId } from "./runtime/run/restart.ts";

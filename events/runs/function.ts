@@ -78,6 +78,8 @@ export interface FunctionSpec {
   readonly own?: "added" | "replacement" | undefined;
   /** Set for built-in functions, whose timeouts are sized to include their sleeps. */
   readonly countsSleeps?: true;
+  /** Set for built-in functions, whose steps wait for slow devices: their default time limit is five minutes. */
+  readonly hasBackstop?: true;
   /** Set by `testRun` for a site's function, so that its restarts follow the same rules as on a site. */
   readonly isTested?: true;
   /** The author has declared that this function replaces the built-in function with the same id. */

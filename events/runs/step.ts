@@ -39,6 +39,11 @@ export interface Act {
   readonly settle: Duration;
   /** Hard time limit of `perform`; default 20 s. */
   readonly timeout?: Duration;
+  /**
+   * Time limit of each observation; default `timeout`. If it is set, `timeout` starts at the gate, and `perform` has three minutes to get
+   * there, or `timeout` if that is longer.
+   */
+  readonly readTimeout?: Duration;
   /** How long the device may take to carry out a request that it has accepted; default 5 s. */
   readonly latency?: Duration;
   /** How often to observe the machine until the effect shows; default 2 s. */
@@ -204,6 +209,8 @@ export interface Step {
       readonly countsOutages?: boolean;
       /** The time usually runs out, so that is not shown as a failure. */
       readonly expectsTimeout?: boolean;
+      /** The wait does not count against your function's timeout. */
+      readonly paused?: boolean;
       /** The result that a plan assumes if the run itself would bring it about. */
       readonly planned?: Result;
     },

@@ -109,8 +109,11 @@ export const machineOf = (spec: FunctionSpec, key: string): string | undefined =
 
 /** Limits how many runs of one pool work at the same time. A waiting run takes no slot, and operators' runs need none. */
 export interface Slots {
-  /** @param pool default: the pool of the built-in functions */
-  with<Result>(lane: Lane, work: () => Promise<Result>, pool?: string): Promise<Result>;
+  /**
+   * @param work may call `release` to continue without its slot
+   * @param pool default: the pool of the built-in functions
+   */
+  with<Result>(lane: Lane, work: (release: () => void) => Promise<Result>, pool?: string): Promise<Result>;
   /** Whether `with` would have to wait. */
   isFull(lane: Lane, pool?: string): boolean;
 }
@@ -121,17 +124,23 @@ export function createSlots(count: number): Slots {
   return {
     isFull: (lane, name) => lane !== "op" && pools.get(name)?.free === 0,
     async with(lane, work, name) {
-      if (lane === "op") return work();
+      if (lane === "op") return work(() => undefined);
       const pool = pools.get(name) ?? { free: count, queue: [] };
       pools.set(name, pool);
       if (pool.free > 0) pool.free -= 1;
       else await new Promise<void>((resolve) => pool.queue.push(resolve));
-      try {
-        return await work();
-      } finally {
+      let isHeld = true;
+      const release = (): void => {
+        if (!isHeld) return;
+        isHeld = false;
         const next = pool.queue.shift();
         if (next) next();
         else pool.free += 1;
+      };
+      try {
+        return await work(release);
+      } finally {
+        release();
       }
     },
   };

@@ -103,7 +103,7 @@ function withoutNodes(machine: string, ports: Ports): Ports {
  */
 async function untilItResponds(machine: string, step: Step, ports: Ports): Promise<void> {
   const responds = async (signal: AbortSignal): Promise<boolean> => whyNeedless(machine, await askQuorum(ports, signal)) !== undefined;
-  const options = { every: "10s", within: bootTimeout(machine, ports), timeout: "15s", countsOutages: true, planned: true } as const;
+  const options = { every: "10s", within: bootTimeout(machine, ports), countsOutages: true, planned: true } as const;
   if (await step.until("wait for it to respond", responds, options)) return;
   step.endsAs("not-booted");
   throw new TerminalError(`${machine} was powered on, but did not respond in time. It will not be power-cycled again`, {

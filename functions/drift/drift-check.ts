@@ -32,7 +32,7 @@ export default defineRunbook(
       (await sleepNow(machine, ports)) ? null : compare(machine, ports, signal);
 
     for (const [machine, read] of readAhead(machines, atOnce, ifAwake)) {
-      const comparison = await step.read(`compare ${machine}`, read, { timeout: "2m" });
+      const comparison = await step.read(`compare ${machine}`, read);
       if (!comparison && only !== undefined)
         throw new RefusedError(`${machine} is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
       if (!comparison) continue;

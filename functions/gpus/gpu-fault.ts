@@ -15,7 +15,7 @@ export default defineRunbook(
       (await ports.gpus.inspect(machine, signal, event.data)).faults.map(
         ({ gpu = "a GPU", verdict }) => `${gpu}: ${verdict.cause}, ${verdict.why}`,
       );
-    const faults = await step.run("look at its GPUs", look, { timeout: "2m", planned: [] });
+    const faults = await step.run("look at its GPUs", look, { planned: [] });
     return faults.join("; ") || `no GPU of ${machine} has a fault`;
   },
 );

@@ -34,7 +34,7 @@ export default defineRunbook(
       const isOurs = starts.some((ended) => ended?.status === "ok");
       return await planCluster(ports, signal, isOurs);
     };
-    const plan = await step.read("look at every machine", look, { timeout: "2m" });
+    const plan = await step.read("look at every machine", look);
     const controlPlanes = plan.machines.filter(({ role }) => role === "control-plane");
     const [first] = controlPlanes;
     if (!first) throw new TerminalError("The plan has no control plane");

@@ -51,7 +51,7 @@ export default defineRunbook(
     const { correction: isCorrection = false, cycleIfHung = false, digest, machine, reboot: reboots } = event.data;
     const step = await wakeFirst(event, await noteSleep(machine, initialStep, ports), initialStep, ports);
     await untilTrialsEnd(() => [machine], step, ports);
-    const change = await step.read("see what differs", (signal) => readChange(machine, ports, signal), { timeout: "2m" });
+    const change = await step.read("see what differs", (signal) => readChange(machine, ports, signal));
     if (!change) {
       await finishOwnChange(machine, step, ports);
       step.endsAs("needless");

@@ -19,9 +19,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { now, version } = event.data;
-    const plan = await step.read("what runs, and what is to be done", (signal) => planKubernetes(version, ports, signal), {
-      timeout: "5m",
-    });
+    const plan = await step.read("what runs, and what is to be done", (signal) => planKubernetes(version, ports, signal));
     if (plan.steps.length === 0) {
       step.endsAs("needless");
       return `it already runs Kubernetes ${version}${except(plan.later)}`;

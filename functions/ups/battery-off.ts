@@ -41,7 +41,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    const channel = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal));
+    const channel = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal), inHaste);
     const facts = ports.inventory.machine(machine);
     const shutdown = await shutDown(event.data, facts, channel, step, ports);
     const result = isCutByOutlets(facts) ? await switchOffProvenOutlets(event.data, shutdown.result, step, ports) : shutdown.result;
@@ -52,6 +52,9 @@ export default defineRunbook(
     return shutdown.isHard || result === "already" ? await doubtThatOff(machine, result === "done", step, ports) : undefined;
   },
 );
+
+/** The battery does not last long enough to wait for a slow device. */
+const inHaste = { timeout: "30s" } as const;
 
 type Request = Parameters<typeof batteryOffRequested.key>[0];
 type Result = ActOutcome["result"];
@@ -78,8 +81,8 @@ async function shutDown(
   for (const [name, act] of Object.entries(ways)) {
     if (result !== "left-undone") break;
     const mayLack = act.verb === "power-off" && needsAgent(facts);
-    if (mayLack && (await step.read("see whether it lacks an agent", (signal) => lacksAgent(machine, ports, signal)))) continue;
-    ({ result } = await step.act(name, { ...recordedFirst(act, request, ports), within: "20s" }));
+    if (mayLack && (await step.read("see whether it lacks an agent", (signal) => lacksAgent(machine, ports, signal), inHaste))) continue;
+    ({ result } = await step.act(name, { ...recordedFirst(act, request, ports), readTimeout: act.timeout ?? "20s", within: "20s" }));
     isHard = act.verb === "force-off";
   }
   return { result, isHard };
@@ -91,7 +94,11 @@ async function shutDown(
  */
 async function switchOffProvenOutlets(request: Request, shutdown: Result, step: Step, ports: Ports): Promise<Result> {
   const { machine } = request;
-  const areProven = await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal)));
+  const areProven = await step.read(
+    "see that its outlets are proven",
+    async (signal) => !(await unprovenNow(machine, ports, signal)),
+    inHaste,
+  );
   if (!areProven) return shutdown;
   const isDown = shutdown === "done";
   if (isDown) await step.sleep("let it finish its shutdown", shutdownTime);

@@ -16,7 +16,7 @@ export default defineRunbook(
     timeout: "24h",
   },
   async ({ step, ports }) => {
-    const plan = await step.read("who is to come back", (signal) => planColdStart(ports, signal), { timeout: "2m" });
+    const plan = await step.read("who is to come back", (signal) => planColdStart(ports, signal));
     if (!(await approvePlan(plan, step, ports))) {
       step.endsAs("needless");
       return "the machines were powered on meanwhile";

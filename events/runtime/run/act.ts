@@ -10,11 +10,13 @@ import { RunEnd } from "../control.ts";
 import { attemptsOf, latest, outcome, outcomesOf, park, positionWithRetry, uncountedMs, wasAttempted } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { isWaitingInStep, noteExecuting } from "./crashes.ts";
+import { inSlot, unlessEnded, withinTime } from "./limited-work.ts";
+import { limitsOf } from "./limits.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
 import { withSlot } from "./slots.ts";
 import { explainPortError } from "./unlisted-ports.ts";
-import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
+import { deadline, pauseOf } from "./waits.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
 
@@ -77,9 +79,9 @@ async function skipAct(context: RunContext, step: string, act: Act): Promise<Act
 /** Returns the times of an act. Throws if they are unsafe, or if this run may not perform the act. */
 function validate(context: RunContext, step: string, act: Act): Times {
   const { spec, name } = context;
-  const timeoutMs = milliseconds(act.timeout ?? "20s");
-  const least = gateDeadlineMs + timeoutMs + milliseconds(act.latency ?? "5s");
-  const times = { settleMs: milliseconds(act.settle), timeoutMs, everyMs: milliseconds(act.every ?? "2s"), inFlightMs: least };
+  const limits = limitsOf(spec, act);
+  const least = gateDeadlineMs + limits.timeoutMs + milliseconds(act.latency ?? "5s");
+  const times = { ...limits, settleMs: milliseconds(act.settle), everyMs: milliseconds(act.every ?? "2s"), inFlightMs: least };
   if (times.settleMs < least) {
     throw new LightsoutError(
       "LO_SETTLE",
@@ -174,7 +176,7 @@ interface Judged {
 }
 
 async function judgeAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
-  const look = (leftBehind: AbortSignal) => withinTime(context, times.timeoutMs, act.before ?? act.observe, leftBehind);
+  const look = (leftBehind: AbortSignal) => withinTime(context, times.observeMs, act.before ?? act.observe, leftBehind);
   const before = await unlessEnded(context, look).catch(() => undefined);
   const verdicts = before?.is === "not-done" ? await stillAllowed(context, step, act, before) : undefined;
   return before && verdicts && { before, verdicts };
@@ -196,7 +198,7 @@ async function send(context: RunContext, step: string, act: Act, times: Times, {
   const attempt = outcomesOf(journal.entries, step).length + 1;
   const waits = { settleMs: times.settleMs, ...(switchesPower(verb) && { inFlightMs: times.inFlightMs }) };
   const intent = { is: "intent", step, attempt, machine, verb, ...waits, before: before.seen, verdicts } as const;
-  const performed = await perform(context, act, { intent, observed: before, timeoutMs: times.timeoutMs });
+  const performed = await perform(context, act, { intent, observed: before, limits: times });
   return { ...performed, attempt, fresh };
 }
 
@@ -237,11 +239,13 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
     const isPartOfWait = isWaitingInStep(context.journal.entries);
-    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe, { isPartOfWait }).catch((error: unknown) => {
-      const mistake = explainPortError(context, error);
-      if (mistake) throw mistake;
-      return unobserved(error);
-    });
+    const seen: Looked = await inSlot(context, times.observeMs, act.before ?? act.observe, { isPartOfWait, isProbe: true }).catch(
+      (error: unknown) => {
+        const mistake = explainPortError(context, error);
+        if (mistake) throw mistake;
+        return unobserved(error);
+      },
+    );
     if (seen.is !== "cannot-tell") return seen;
     context.control.boundary();
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;

@@ -15,6 +15,7 @@ import type { RunContext, RuntimeContext } from "../context.ts";
 import { type BuiltinApproval, isResolution, type Needless, neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { isUnlisted } from "../unlisted-people.ts";
+import { defaultLimitMs } from "./limits.ts";
 import { endIfNeedless } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { pauseOf, probeOnce, retryStore } from "./waits.ts";
@@ -36,7 +37,7 @@ export function denialText({ note, who }: Pick<Decided, "note" | "who">): string
   return `declined by ${who}${note ? `: ${note}` : ""}`;
 }
 
-/** How often `needless` is called, and how long it may take. */
+/** How often `needless` is called, and how long it may take in a site's function. */
 const needlessMs = 15_000;
 
 interface Question {
@@ -205,7 +206,7 @@ async function answer(context: RunContext, asked: Asked, { backsOff, needless, o
     const decision = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (decision) return decisionIn(decision.event, asked);
     await endIfNeedless(context);
-    const looked = needless && (await probeOnce(context, needless, needlessMs, { isPartOfWait: true }));
+    const looked = needless && (await probeOnce(context, needless, defaultLimitMs(context.spec, needlessMs), { isPartOfWait: true }));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };

@@ -13,9 +13,10 @@ import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { BuiltinApproval } from "../needless.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
+import { unlessEnded } from "./limited-work.ts";
 import { askToRepeat, repeatOf } from "./repeats.ts";
 import { endIfNeedless } from "./restarted.ts";
-import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
+import { isOutage, pauseOf } from "./waits.ts";
 
 /** A guard's approval request is made in a step whose name is this prefix and the guard's name. */
 const asks = "ask: ";

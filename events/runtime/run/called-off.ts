@@ -1,4 +1,5 @@
 // Returns a machine to service if a site's function is cancelled after the cordon, or if its restart is no longer needed by then.
+
 import { functionsIn } from "../../bus/chain.ts";
 import type { ActIntent } from "../../runs/function.ts";
 import { type Entry, RunLostError } from "../../runs/journal.ts";
@@ -8,8 +9,9 @@ import { explain } from "../../util/errors.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import type { End } from "../control.ts";
+import { withinTime } from "./limited-work.ts";
 import { isUndoable, ownMarks } from "./reason.ts";
-import { persist, withinTime } from "./waits.ts";
+import { persist } from "./waits.ts";
 
 type Finish = Extract<End, { kind: "finish" }>;
 

@@ -9,9 +9,10 @@ import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../con
 import { RunEnd } from "../control.ts";
 import { alertResolved } from "./called-off.ts";
 import { recordLeftovers } from "./finish.ts";
+import { withinTime } from "./limited-work.ts";
 import { isResolved } from "./reason.ts";
 import { endIfAsking } from "./repeats.ts";
-import { pauseOf, retryStore, withinTime } from "./waits.ts";
+import { pauseOf, retryStore } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
 const recheckMs = 5000;

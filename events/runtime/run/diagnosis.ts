@@ -1,7 +1,7 @@
 import { lastDisruption } from "../../runs/journal-queries.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
-import { withinTime } from "./waits.ts";
+import { withinTime } from "./limited-work.ts";
 
 /** How long a failed run waits for the diagnosis of its machine. */
 const explainMs = 20_000;

@@ -19,6 +19,7 @@ import { inheritedRuns, openObligations } from "../../runs/journal-queries.ts";
 import { switchesOff, switchesOn } from "../../runs/permit.ts";
 import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs/runs.ts";
 import { stepTitle } from "../../runs/step-titles.ts";
+import { milliseconds } from "../../util/duration.ts";
 import { explain } from "../../util/errors.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
@@ -26,8 +27,10 @@ import type { Interrupted } from "../interruption.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
 import { denialText, isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
 import { maxCrashes } from "./crashes.ts";
+import { withinTime } from "./limited-work.ts";
+import { backstop } from "./limits.ts";
 import { withSlot } from "./slots.ts";
-import { persist, withinTime } from "./waits.ts";
+import { persist } from "./waits.ts";
 
 /**
  * `isWhole` means that the journal has every action that the run performed. Otherwise only an operator can decide how the run continues.
@@ -45,7 +48,6 @@ const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; wh
   },
 };
 
-const lookMs = 20_000;
 const looks = 3;
 const lookAgainMs = 5000;
 
@@ -113,7 +115,7 @@ async function observe(context: RunContext, act: PastAct): Promise<Observation> 
     0,
     own.findIndex(({ id }) => id === act.id),
   );
-  const look = () => withinTime(context, lookMs, (signal) => runtime.makeSafe.observe(act, before, signal));
+  const look = () => withinTime(context, milliseconds(backstop), (signal) => runtime.makeSafe.observe(act, before, signal));
   for (let count = 1; ; count += 1) {
     const seen = await withSlot(context, look).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
     if (seen.is !== "cannot-tell" || count === looks) return seen;

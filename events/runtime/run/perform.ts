@@ -18,7 +18,8 @@ import type { RunContext } from "../context.ts";
 import { leavesGateUnawaited } from "../unawaited-gate.ts";
 import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";
-import { withinTime } from "./waits.ts";
+import { withinActLimits, withinTime } from "./limited-work.ts";
+import type { ActLimits } from "./limits.ts";
 
 /** The result of performing an act. */
 export interface Performed {
@@ -42,17 +43,18 @@ export interface Performed {
 export async function perform(
   context: RunContext,
   act: Act,
-  about: { readonly intent: Extract<Fact, { is: "intent" }>; readonly observed: Observation; readonly timeoutMs: number },
+  about: { readonly intent: Extract<Fact, { is: "intent" }>; readonly observed: Observation; readonly limits: ActLimits },
 ): Promise<Performed> {
   const { spec, name } = context;
-  const { intent, observed, timeoutMs } = about;
+  const { intent, limits, observed } = about;
   const gate = createGate(context, intent, observed);
   const isEarly = spec.apiVersion ? spec.apiVersion === 1 : spec.gatesEarly === true || leavesGateUnawaited(String(act.perform));
+  const prepareMs = isEarly ? undefined : limits.prepareMs;
   let permit: Permit | undefined;
   let answered: Promise<void> | undefined;
   let answer: Omit<Performed, "since"> | undefined;
   try {
-    const seen = await withinTime(context, timeoutMs, async (signal) => {
+    const seen = await withinActLimits(context, { ...limits, prepareMs }, async (signal, atGate) => {
       const { machine, verb } = act;
       if (isEarly) await gate.passEarly();
       permit = mintPermit({
@@ -63,6 +65,7 @@ export async function perform(
         },
         gate() {
           if (isEarly) gate.requireInTime();
+          atGate();
           const passing = gate.pass();
           answered = passing.catch(() => undefined);
           return passing;
@@ -79,7 +82,9 @@ export async function perform(
     });
     answer = { effect: "unknown", seen, isAnswered: true };
   } catch (error) {
-    if (!(error instanceof RunLostError)) answer = failed(error, act, gate, permit !== undefined && isAdmitted(permit));
+    // An act with time to prepare sends nothing before its gate, even if it has not reached its port yet.
+    const awaitsGate = (permit !== undefined && isAdmitted(permit)) || (prepareMs !== undefined && isOverrun(error));
+    if (!(error instanceof RunLostError)) answer = failed(error, act, gate, awaitsGate);
   }
   await gate.shut();
   if (!answer) throw new RunLostError(name.run);
@@ -87,15 +92,19 @@ export async function perform(
   return { ...answer, since: gate.since };
 }
 
-function failed(error: unknown, { verb }: Act, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
+/** Whether one of our own time limits has expired. */
+const isOverrun = (error: unknown): boolean =>
+  error instanceof LightsoutError ? error.code === "LO_STEP_TIMEOUT" : error instanceof Error && error.name === "TimeoutError";
+
+function failed(error: unknown, { verb }: Act, gate: Gate, awaitsGate: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
   if (error instanceof BusyError || error instanceof GateMissedError) return { effect: "none", seen, unsent: "late" };
   // An action that did not await the gate has sent its request, whatever the gate decided afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
-  if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error, verb) };
+  if (gate.passed || isUnstopped || !(gate.asked || awaitsGate)) return { effect: effectOf(error), seen, ...refusal(error, verb) };
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
   if (gate.closed) return { effect: "none", seen, unsent: gate.closed };
-  if (error instanceof LightsoutError && error.code === "LO_STEP_TIMEOUT") {
+  if (isOverrun(error)) {
     return { effect: "none", seen: `not sent: the device was not ready in time (${seen})`, unsent: "late" };
   }
   return { effect: "none", seen, ...refusal(error, verb) };

@@ -1,11 +1,15 @@
 // Prevents a second restart for the same reason, and a restart for a reason that has gone, in both built-in functions and a site's own.
+
 import { readJournal, runIdOf, runOfSource } from "../../runs/journal.ts";
 import { hasActed, lastStart } from "../../runs/journal-queries.ts";
 import { isAdded, restartedBy, restartedOtherwise } from "../../runs/restarts.ts";
 import { createRuns, maxClockSkewMs } from "../../runs/runs.ts";
+import { milliseconds } from "../../util/duration.ts";
 import type { RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import { alertResolved, isLeftAlone, needless } from "./called-off.ts";
+import { unlessEnded, withinTime } from "./limited-work.ts";
+import { backstop } from "./limits.ts";
 import {
   changedAt,
   isAutomaticRestart,
@@ -17,11 +21,10 @@ import {
   reasonAgeMs,
   type Started,
 } from "./reason.ts";
-import { retryStore, unlessEnded, withinTime } from "./waits.ts";
+import { retryStore } from "./waits.ts";
 
 /** No machine boots faster than this, so the machine need not be checked for a restart if the reason is more recent. */
 const shortestBootMs = 10_000;
-const lookMs = 10_000;
 
 /** Ends a run whose restart is no longer needed. See `needlessEnd`. */
 export async function endIfNeedless(context: RunContext): Promise<void> {
@@ -68,7 +71,9 @@ async function restartSince(context: RunContext, origin: Started, isCordoned: bo
   if (anew && isDated && startedAt > runtime.clock.now() - agoMs) return restartedBy(anew.run, machine);
   if (!bootGuard || agoMs < shortestBootMs) return undefined;
   const look = async (signal: AbortSignal) => bootGuard.restartedWithin?.(machine, agoMs, signal);
-  const seen = await unlessEnded(context, (leftBehind) => withinTime(context, lookMs, look, leftBehind).catch(() => undefined));
+  const seen = await unlessEnded(context, (leftBehind) =>
+    withinTime(context, milliseconds(backstop), look, leftBehind).catch(() => undefined),
+  );
   // A built-in function sees this restart too, and waits until the machine is back. A cordon must also stay until the machine is back.
   const needsReturn = isCordoned || (!isAdded(spec) && origin.position === context.position);
   if (!seen || (needsReturn && !seen.isBack)) return undefined;

@@ -5,15 +5,16 @@ import { milliseconds } from "../../util/duration.ts";
 import { BusyError, explain } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 import { latest, outcome, sleepUninterrupted } from "./act-journal.ts";
+import { withinTime } from "./limited-work.ts";
+import type { ActLimits } from "./limits.ts";
 import type { Performed } from "./perform.ts";
-import { withSlot } from "./slots.ts";
-import { isOutage, withinTime } from "./waits.ts";
+import { whileSlow, withSlot } from "./slots.ts";
+import { isOutage } from "./waits.ts";
 
 // Waits for the effect of an act that was sent, or may have been.
 
-export interface Times {
+export interface Times extends ActLimits {
   readonly settleMs: number;
-  readonly timeoutMs: number;
   readonly everyMs: number;
   /** How long after the intent a device may still carry out the request. The rest of `settleMs` is the time that the machine needs. */
   readonly inFlightMs: number;
@@ -75,6 +76,18 @@ export async function settleOpenIntent(context: RunContext, step: string, act: A
   await outcome(context, intent, await settle(context, act, times, began));
 }
 
+/** Observes the machine once. A slow observation is abandoned when `isUnwanted`, so that it cannot delay an urgent request. */
+async function observeUnless(context: RunContext, act: Act, times: Times, isUnwanted: () => boolean): Promise<Looked> {
+  const observe = async (): Promise<Observation> => {
+    const unwanted = new AbortController();
+    const stopChecking = whileSlow(context, () => {
+      if (isUnwanted()) unwanted.abort(new Error("another request took over"));
+    });
+    return withinTime(context, times.observeMs, act.observe, unwanted.signal).finally(stopChecking);
+  };
+  return withSlot(context, observe).catch(unobserved);
+}
+
 /**
  * Observes the machine until the act is done or the settle time is over, counted from before the intent. Then the last observation decides.
  */
@@ -83,11 +96,18 @@ export async function settle(context: RunContext, act: Act, times: Times, starte
   const landed = sent?.isAnswered ? clock.mono() + milliseconds(act.latency ?? "5s") : startedMono + times.inFlightMs;
   const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; device response: ${sent.seen}`);
   for (let count = 1; ; count += 1) {
-    const seen: Looked = await withSlot(context, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
+    // A slow observation that began within the settle time may show the state from before the effect.
+    const isSettled = clock.mono() >= startedMono + times.settleMs;
+    const seen = await observeUnless(
+      context,
+      act,
+      times,
+      () => isOvertaken(context, act, landed) || (isSettled && context.control.isUrgent),
+    );
     if (seen.is === "done") return seen;
     const left = startedMono + times.settleMs - clock.mono();
     const waitsForApi = seen.busy && left > -busyForMs;
-    if (left <= 0 && !waitsForApi && (seen.is === "not-done" || count >= fewestObservations))
+    if (isSettled && !waitsForApi && (seen.is === "not-done" || count >= fewestObservations))
       return { is: seen.is, seen: withAnswer(seen.seen) };
     if (isOvertaken(context, act, landed))
       return { is: "cannot-tell", seen: withAnswer("it had no effect before another request took over") };

@@ -13,8 +13,18 @@ export function poolOf({ event, runtime: { specs }, spec }: Pick<RunContext, "ev
   return cause && `caused by ${cause}`;
 }
 
+/** Calls `listener` every 5 s, first after 5 to 10 s, until the returned function is called. Quick work thus needs no timer of its own. */
+export function whileSlow({ runtime }: RunContext, listener: () => void): () => void {
+  let isSlow = false;
+  return runtime.workTimer.join(() => {
+    if (isSlow) listener();
+    isSlow = true;
+  });
+}
+
 /**
- * Waits for one of the run's slots, and does `work` in it.
+ * Waits for one of the run's slots, and does `work` in it. Slow work of a built-in function continues without its slot, so that a rack of
+ * silent BMCs cannot delay the recovery of other machines.
  *
  * @param isPartOfWait the work only checks whether a wait for a guard or a person is over, so a crash meanwhile does not count
  */
@@ -23,7 +33,9 @@ export function withSlot<Result>(context: RunContext, work: () => Promise<Result
   const { slots } = runtime;
   const { lane } = spec.on;
   const pool = poolOf(context);
-  if (isPartOfWait || countedCrashes(journal.entries) === undefined) return slots.with(lane, work, pool);
+  const take = (task: () => Promise<Result>): Promise<Result> =>
+    slots.with(lane, (release) => (spec.hasBackstop ? task().finally(whileSlow(context, release)) : task()), pool);
+  if (isPartOfWait || countedCrashes(journal.entries) === undefined) return take(work);
   const recorded = async (): Promise<Result> => {
     await noteExecuting(context, true);
     try {
@@ -32,6 +44,6 @@ export function withSlot<Result>(context: RunContext, work: () => Promise<Result
       await noteExecuting(context, !isWaitingInStep(journal.entries));
     }
   };
-  const queue = (): Promise<Result> => slots.with(lane, recorded, pool);
+  const queue = (): Promise<Result> => take(recorded);
   return slots.isFull(lane, pool) ? noteExecuting(context, false).then(queue) : queue();
 }

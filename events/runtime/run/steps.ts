@@ -16,6 +16,8 @@ import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { emitEvent } from "./emit.ts";
+import { inSlot, unlessEnded } from "./limited-work.ts";
+import { defaultLimitMs } from "./limits.ts";
 import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
@@ -25,7 +27,7 @@ import { needlessEnd } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { supervise } from "./supervised.ts";
 import { explainPortError } from "./unlisted-ports.ts";
-import { bootDelay, countdown, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
+import { bootDelay, countdown, outage, outageMs, probeOnce, retryStore, showWait } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
@@ -63,16 +65,16 @@ export function createStep(memory: StepMemory): FunctionStep {
       memory.enter(name, async () => {
         const before = memory.done(name);
         if (before) return before.result as never;
-        const { attempts = 3, timeout = "30s", leaves, leftNothing, clears, guarded } = options;
+        const { attempts = 3, timeout, leaves, leftNothing, clears, guarded } = options;
         if (clears && !openObligations(journal.entries).some((open) => open.kind === clears)) {
           await memory.record(name, undefined);
           return undefined as never;
         }
-        context.show({ status: "running", reason: name, step: name, nextWake: clock.now() + milliseconds(timeout) });
+        const timeoutMs = timeout === undefined ? defaultLimitMs(context.spec, 30_000) : milliseconds(timeout);
+        context.show({ status: "running", reason: name, step: name, nextWake: clock.now() + timeoutMs });
         if (leaves) await recordMark(context, name, leaves);
         const marks = leaves !== undefined || clears !== undefined;
-        const tryIt = (halt?: AbortSignal) =>
-          withAttempts(context, name, work, { attempts, timeoutMs: milliseconds(timeout), marks, halt });
+        const tryIt = (halt?: AbortSignal) => withAttempts(context, name, work, { attempts, timeoutMs, marks, halt });
         const result = await (guarded ? underGuard(context, name, tryIt) : tryIt());
         if (leaves && (await leftNothing?.(result))) await journal.append({ is: "cleared", kind: leaves.kind });
         if (clears) await journal.append({ is: "cleared", kind: clears });
@@ -83,23 +85,30 @@ export function createStep(memory: StepMemory): FunctionStep {
 
     act: (name, act, options) => memory.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
 
-    until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout, timeout = every }) =>
+    until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout, paused, timeout }) =>
       memory.enter(name, async () => {
         const before = memory.done(name);
         if (before) return before.result as never;
-        const { isPaused, left, outage: countOutage } = await countdown(context, name, milliseconds(within));
+        const timeoutMs = timeout === undefined ? defaultLimitMs(context.spec, milliseconds(every)) : milliseconds(timeout);
+        const {
+          isPaused,
+          left,
+          outage: countOutage,
+        } = await countdown(context, name, milliseconds(within), paused ? { untimed: true } : {});
         if (wakeOn) runtime.bus.learn(wakeOn);
         let position = wakeOn ? await retryStore(context, () => runtime.bus.position()) : 0;
         let shown = name;
         for (;;) {
-          const probed = await probeOnce(context, probe, Math.max(milliseconds(timeout), 5000));
+          // A slow probe that began in time may report an old state, so one more probe decides whether the wait has failed.
+          const mayBeLast = left() <= 0 || expectsTimeout || !context.spec.hasBackstop;
+          const probed = await probeOnce(context, probe, Math.max(timeoutMs, 5000));
           control.boundary();
           const mistake = "error" in probed && explainPortError(context, probed.error);
           if (mistake) throw mistake;
           const met = "found" in probed ? probed.found : undefined;
           const isMet = met !== undefined && met !== null && met !== false;
           if (!isMet && !countsOutages) await countOutage("error" in probed ? outage(context, probed.error) : undefined);
-          const isOver = !isMet && left() <= 0;
+          const isOver = !isMet && mayBeLast && left() <= 0;
           const delay = isOver && !expectsTimeout ? await bootDelay(context, name) : undefined;
           if (isMet || (isOver && delay === undefined)) {
             const result = isMet ? (met as Json) : undefined;

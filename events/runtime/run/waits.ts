@@ -1,12 +1,10 @@
 import { replayable } from "../../runs/interruptions.ts";
 import { type Entry, RunLostError } from "../../runs/journal.ts";
-import { humanDuration } from "../../util/duration.ts";
 import { BusyError, DeviceError, explain, LightsoutError } from "../../util/errors.ts";
-import { type StepSignal, sleepOnClock } from "../../util/time-limits.ts";
 import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import { withSlot } from "./slots.ts";
+import { inSlot, type SlotUse } from "./limited-work.ts";
 
 /** Clocks of two workers may be this far apart. */
 const clocksApartMs = 60_000;
@@ -127,7 +125,7 @@ export async function probeOnce<Result>(
   how?: SlotUse,
 ): Promise<{ readonly found: Result } | { readonly error: unknown }> {
   try {
-    return { found: await inSlot(context, timeoutMs, probe, how) };
+    return { found: await inSlot(context, timeoutMs, probe, { ...how, isProbe: true }) };
   } catch (error) {
     if (error instanceof RunEnd || error instanceof RunLostError) throw error;
     return { error };
@@ -145,99 +143,6 @@ export function outage({ journal }: RunContext, error: unknown): string | undefi
   if (!isOutage(error)) return undefined;
   if (error instanceof BusyError) return explain(error);
   return journal.entries.some(({ is }) => is === "intent" || is === "obliged" || is === "inherited") ? explain(error) : undefined;
-}
-
-/** How long work may continue after its run was asked to finish. This is enough for a write that is in flight. */
-const lastMomentMs = 2000;
-
-/**
- * Waits for work that changes no machine. If the run is asked to finish, the work gets `lastMomentMs` more. Then its signal aborts and the
- * run ends, even if the work ignores the signal. So no drain, read or guard can keep a machine from a request with higher priority.
- */
-export async function unlessEnded<Result>(context: RunContext, work: (leftBehind: AbortSignal) => Promise<Result>): Promise<Result> {
-  const { control, runtime } = context;
-  const leftBehind = new AbortController();
-  const { promise: ending, reject } = Promise.withResolvers<never>();
-  let timer: AbortController | undefined;
-  const leave = () => {
-    const end = new RunEnd(control.ended ?? { kind: "stopped" });
-    // Reject before aborting, so that work that swallows the abort cannot return a made-up result.
-    reject(end);
-    leftBehind.abort(end);
-  };
-  const stopListening = control.onFinish(() => {
-    timer = new AbortController();
-    runtime.clock.sleep(lastMomentMs, timer.signal).then(leave, () => undefined);
-  });
-  try {
-    return await Promise.race([ending, work(leftBehind.signal)]);
-  } finally {
-    stopListening();
-    timer?.abort("done");
-  }
-}
-
-interface SlotUse {
-  /** Runs in the slot before the work, and does not count against the time limit. */
-  readonly first?: (() => Promise<void>) | undefined;
-  /** See `withSlot`. */
-  readonly isPartOfWait?: boolean;
-}
-
-/** Waits for a slot, then does work that changes no machine. The work is limited to `ms`, and is abandoned as `unlessEnded` describes. */
-export function inSlot<Result>(
-  context: RunContext,
-  ms: number,
-  work: (signal: AbortSignal) => Promise<Result> | Result,
-  { first, isPartOfWait }: SlotUse = {},
-): Promise<Result> {
-  return unlessEnded(context, (leftBehind) => {
-    const inTime = async (): Promise<Result> => {
-      if (first) await first();
-      leftBehind.throwIfAborted();
-      return withinTime(context, ms, work, leftBehind);
-    };
-    return withSlot(context, inTime, isPartOfWait);
-  });
-}
-
-/**
- * Runs `work` with a signal that aborts after `ms`, when `leftBehind` aborts, or when this worker must stop executing the run. Rejects
- * after `ms` even if `work` ignores the signal.
- */
-export async function withinTime<Result>(
-  context: RunContext,
-  ms: number,
-  work: (signal: AbortSignal) => Promise<Result> | Result,
-  leftBehind?: AbortSignal,
-): Promise<Result> {
-  const over = new AbortController();
-  const { signal: letGo } = context.control;
-  const stop = () => over.abort(letGo.reason);
-  if (letGo.aborted) stop();
-  const timer = new AbortController();
-  const signal: StepSignal = over.signal;
-  signal[sleepOnClock] = (ms) => context.runtime.clock.sleep(ms, timer.signal);
-  const working = work(signal);
-  // A synchronous result needs no timeout.
-  if (typeof (working as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return working;
-  letGo.addEventListener("abort", stop);
-  const { promise: givenUp, reject } = Promise.withResolvers<never>();
-  const giveUp = (error: unknown) => {
-    over.abort(error);
-    reject(error);
-  };
-  leftBehind?.addEventListener("abort", () => giveUp(leftBehind.reason));
-  context.runtime.clock.sleep(ms, timer.signal).then(
-    () => giveUp(new LightsoutError("LO_STEP_TIMEOUT", `no result in ${humanDuration(ms)}`)),
-    () => undefined,
-  );
-  try {
-    return await Promise.race([working, givenUp]);
-  } finally {
-    timer.abort("done");
-    letGo.removeEventListener("abort", stop);
-  }
 }
 
 /** Retries a store request unless its error code is `final`. An unreachable store delays a run but does not make it fail. */

@@ -73,7 +73,7 @@ export async function applySettings(
   const name = "BIOS settings";
   const step = prefixed(runStep, `${name}: `);
   const compare = (signal: AbortSignal) => validateSettings(machine, settings, firmwareOf(machine, ports), signal);
-  if ((await step.read("compare", compare, { timeout: "2m", attempts: 10 })).length === 0) return;
+  if ((await step.read("compare", compare, { attempts: 10 })).length === 0) return;
   const request = await prepare(machine, "settings", settings, step, ports);
   await send(name, stageSettings(settings, request), { isUnchanged: updates.length === 0 }, runStep, ports);
   // Only some BMCs have a task for settings.
@@ -99,7 +99,7 @@ async function prepare(
   const firmware = firmwareOf(machine, ports);
   const read = async (signal: AbortSignal): Promise<TaskRef[]> =>
     (await requireIdle(machine, settings, firmware, signal)).tasks.map(({ id, startedAt }) => ({ id, ...present({ startedAt }) }));
-  return { machine, firmware, kind, before: await step.read("note the BMC's jobs", read, { timeout: "2m", attempts: 10 }) };
+  return { machine, firmware, kind, before: await step.read("note the BMC's jobs", read, { attempts: 10 }) };
 }
 
 /** Performs the action. If the request is rejected and the run has not changed the machine yet, the machine returns to service. */

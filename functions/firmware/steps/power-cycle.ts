@@ -19,7 +19,7 @@ export async function powerDown(machine: string, step: Step, ports: UpdatePorts)
     const [node, signs] = await Promise.all([ports.cluster.node(machine, signal), ports.os.signsOfLife(machine, signal)]);
     return node?.ready === "true" && (signs.length === 0 || signs.some(({ answered }) => answered));
   };
-  await step.until("it is up", isUp, { every: "5s", timeout: "30s", within: bootTimeout(machine, ports) });
+  await step.until("it is up", isUp, { every: "5s", within: bootTimeout(machine, ports) });
   const before = await noteBefore(machine, step, ports);
   if ((await switchOff(machine, false, step, ports)).result === "already") await askWhileSwitchedOff(machine, step, ports);
   // Some BMCs restart the host by themselves while the shutdown waits for their flash.

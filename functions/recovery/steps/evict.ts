@@ -79,7 +79,7 @@ export async function evictPods(silence: Silence, pods: readonly PodIdentity[], 
     }
     return { refused, isOver: stop !== undefined || refused.length === 0 };
   };
-  const first = await step.run("evict its stateless pods", (signal) => attempt(pods, signal), { timeout: "2m" });
+  const first = await step.run("evict its stateless pods", (signal) => attempt(pods, signal));
   let { refused } = first;
   if (!first.isOver) {
     // The retries are recorded in the journal only after the last one. After a crash they are repeated, which is harmless for a pod that is
@@ -90,7 +90,7 @@ export async function evictPods(silence: Silence, pods: readonly PodIdentity[], 
       left = next.refused;
       return next.isOver ? { refused: left } : undefined;
     };
-    const last = await step.until("retry the refused evictions", retry, { every: "5s", within: "5m", timeout: "1m", expectsTimeout: true });
+    const last = await step.until("retry the refused evictions", retry, { every: "5s", within: "5m", expectsTimeout: true });
     ({ refused } = last ?? (await step.read("note the refused evictions", () => ({ refused: left }))));
   }
   const stayed = new Set(refused.map(({ uid }) => uid));

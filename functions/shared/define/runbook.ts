@@ -35,6 +35,11 @@ export function defineRunbook<Data>(options: RunbookOptions<Data>, handler: Hand
   const declared = { ...options, uses, ...(usesSiteBudget && { limit: defaultBudget }) };
   // `specOf` promises only the public ports. `createSiteWorker` passes the full `Ports`, which the compiler checks there.
   const spec = specOf<Data, Use>(declared as FunctionOptions<Data, Use>, run as never);
-  const runbook: FunctionWithTraits = { ...spec, countsSleeps: true, traits: { ...defaultTraits, ...traits, runbook: id } };
+  const runbook: FunctionWithTraits = {
+    ...spec,
+    countsSleeps: true,
+    hasBackstop: true,
+    traits: { ...defaultTraits, ...traits, runbook: id },
+  };
   return runbook;
 }

@@ -70,9 +70,7 @@ export async function findNotStarted(plan: ColdPlan, started: readonly string[],
     if ((await powerOf(machine, ports, signal)).is === "on") return false;
     return !(await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
   };
-  const missing = await step.read("who was not started", (signal) => filterAsync(skipped, (machine) => isMissing(machine, signal)), {
-    timeout: "2m",
-  });
+  const missing = await step.read("who was not started", (signal) => filterAsync(skipped, (machine) => isMissing(machine, signal)));
   return missing.map((machine) => `${machine} (${plan.left[machine] ?? "restricted after the approval"})`);
 }
 

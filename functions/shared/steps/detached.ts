@@ -26,7 +26,7 @@ export async function untilDetached(machine: string, step: Step, ports: Ports): 
   const isDetached = async (signal: AbortSignal) => (await look(signal)) === undefined;
   if (await step.until("its storage is detached", isDetached, { every: "3s", within: "5m", countsOutages: true, planned: true }))
     return undefined;
-  return await step.read("what is still attached", look, { timeout: "5m" });
+  return await step.read("what is still attached", look);
 }
 
 /**

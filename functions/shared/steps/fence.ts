@@ -9,6 +9,7 @@ import {
   type PastAct,
   RefusedError,
   type Step,
+  withBackstop,
 } from "#events";
 import type { Ports } from "../define/define.ts";
 import { servingNodes } from "../probes/cut.ts";
@@ -56,6 +57,7 @@ export async function fence(
   wasOffLongEnough?: () => Promise<boolean>,
 ): Promise<{ readonly isRevival: boolean; readonly isProven: boolean }> {
   const ports = given as PowerCutPorts;
+  step = withBackstop(step);
   await cordonLost(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: outageAttempts,

@@ -9,7 +9,6 @@ import {
   RefusedError,
   type Step,
   TerminalError,
-  withTimeout,
 } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
@@ -77,7 +76,6 @@ export async function cutMains(
   };
   const isRevival = await step.read("see that its outlets answer, and whether its BMC is silent", isBmcSilent, {
     attempts: 8,
-    timeout: "1m",
   });
   // A guard may delay the action for hours, so this is read immediately before the outlets are turned off. It stays `null` on a Lightsout
   // instance that takes the run over after that.
@@ -121,10 +119,7 @@ const notingRevival =
     return {
       ...act,
       async before(signal) {
-        const [now, outlets] = await Promise.all([
-          (act.before ?? act.observe)(signal),
-          outletStates(machine, ports, withTimeout(signal, 5000)),
-        ]);
+        const [now, outlets] = await Promise.all([(act.before ?? act.observe)(signal), outletStates(machine, ports, signal)]);
         isLast = outlets.filter(({ state }) => state === "on").length <= 1;
         return now;
       },
@@ -143,7 +138,7 @@ async function withdrawRevivalIfPowered(machine: string, step: Step, ports: Powe
   const withdraw = async (signal: AbortSignal): Promise<void> => {
     if ((await lookWithoutMains(machine, ports, signal)).hasPower) await ports.restrictions.setRevival(machine, undefined);
   };
-  await step.run("check whether the revival counts", withdraw, { timeout: "1m" });
+  await step.run("check whether the revival counts", withdraw);
 }
 
 async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
@@ -159,7 +154,7 @@ async function checkCut(machine: string, before: BeforeCut | null, isRevival: bo
   const look = (signal: AbortSignal) => lookWithoutMains(machine, ports, signal);
   const wouldProve = step.self.isPlan && (await unprovenNow(machine, ports)) === undefined;
   const planned = { doubt: null, hasPower: false, mayLag: false, bmcAnswers: false, isProven: wouldProve };
-  const found = await step.read("see that it has no power", look, { planned, timeout: "1m" });
+  const found = await step.read("see that it has no power", look, { planned });
   const agrees = (signal: AbortSignal) => look(signal).then((now) => now.doubt === null && now);
   const late = found.mayLag ? await step.until("its outlets confirm it", agrees, { every: "20s", within: "1m" }) : undefined;
   const { bmcAnswers, doubt, isProven } = late || found;

@@ -1,5 +1,5 @@
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
+import { type Act, backstop, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { wakesOnly } from "../rules/ways.ts";
@@ -46,6 +46,7 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<PublicPorts
     latency,
     // With Wake-on-LAN, only a response from the machine shows that it is on, and that takes a whole boot.
     settle: isWoken ? bootTimeout(machine, { inventory }) : settle,
+    readTimeout: backstop,
     undo: `lightsout power on ${machine}`,
   };
 }
@@ -80,6 +81,7 @@ export const forceOff = (machine: string, ports: Power): Act => ({
   perform: async (permit) => (await ports.power.of(machine).off(permit, "hard")).answer,
   latency,
   settle,
+  readTimeout: backstop,
   undo: `lightsout power on ${machine}`,
 });
 
@@ -97,5 +99,6 @@ export const gracefulOff = (machine: string, ports: Power, within: Duration = "5
   perform: async (permit) => (await ports.power.of(machine).off(permit, "graceful")).answer,
   settle: within,
   every: "5s",
+  readTimeout: backstop,
   undo: `lightsout power on ${machine}`,
 });

@@ -1,6 +1,6 @@
 // The public forms of the fragments that may uncordon. Built-in runbooks must pass `restrictions`, and so wait for Ceph's blocklist.
 // A site's function need not list that port, and then does not wait.
-import type { Step } from "#events";
+import { type Step, withBackstop } from "#events";
 import { wantsOldResult } from "../define/compat/old-result.ts";
 import type { PublicPorts } from "../define/define.ts";
 import { takeOutOfService as drainMachine } from "./drain.ts";
@@ -24,7 +24,7 @@ export async function takeOutOfService(
   ports: Serving & Pick<PublicPorts, "power">,
   hard: boolean,
 ): ReturnType<typeof drainMachine> {
-  const found = await drainMachine(machine, step, asRestricted(ports), hard);
+  const found = await drainMachine(machine, withBackstop(step), asRestricted(ports), hard);
   return wantsOldResult(step) ? (found.power as never) : Object.defineProperty(found, "toString", { value: () => found.power });
 }
 
@@ -34,7 +34,7 @@ export async function takeOutOfService(
  * drained pods could return. With `unlessAway`, the run continues instead, and does not wait for an unreachable cluster.
  */
 export function cordon(machine: string, step: Step, ports: Serving, options?: Parameters<typeof cordonNode>[3]): Promise<void> {
-  return cordonNode(machine, step, asRestricted(ports), options);
+  return cordonNode(machine, withBackstop(step), asRestricted(ports), options);
 }
 
 /**
@@ -43,5 +43,5 @@ export function cordon(machine: string, step: Step, ports: Serving, options?: Pa
  * await uncordon(machine, step, ports);
  */
 export function uncordon(machine: string, step: Step, ports: Serving): Promise<void> {
-  return uncordonNode(machine, step, asRestricted(ports));
+  return uncordonNode(machine, withBackstop(step), asRestricted(ports));
 }

@@ -8,7 +8,7 @@ import { outageAttempts } from "./steps.ts";
 /** How long a machine that was forced off is kept off while the run waits for an unreachable cluster. */
 export const patience: Duration = "5m";
 
-/** The timeout for requests within a step. It is shorter than the timeout of the step itself. */
+/** The timeout for optional requests, which must not keep the machine off for long. */
 const requestsMs = 20_000;
 
 /** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
@@ -72,16 +72,15 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
   // have powered the machine on itself.
   if (found === "reads on" || found === "none left") return;
 
-  const remove = async (stepSignal: AbortSignal): Promise<PodRemoval | { skipped: string; isAlive: boolean } | undefined> => {
-    const signal = withTimeout(stepSignal, requestsMs);
+  const remove = async (signal: AbortSignal): Promise<PodRemoval | { skipped: string; isAlive: boolean } | undefined> => {
     try {
       return await cluster.removeTerminatingPods?.(machine, () => mustBeOff(machine, ports, signal), signal);
     } catch (error) {
-      const signs = await os.signsOfLife(machine, stepSignal).catch(onDeviceFailure([]));
+      const signs = await os.signsOfLife(machine, signal).catch(onDeviceFailure([]));
       return { skipped: explain(error), isAlive: signs.some(({ answered }) => answered) };
     }
   };
-  const removal = await step.run("remove its terminating pods", remove, { timeout: "2m" });
+  const removal = await step.run("remove its terminating pods", remove);
   if (removal && "isAlive" in removal && removal.isAlive) await takeTaintBack(machine, step, ports);
 }
 

@@ -51,7 +51,7 @@ export function checkBmc(machine: string, step: Step, ports: Ports): Promise<Bmc
     return typeof route === "string" ? route : { ...route, isHung: hung };
   };
   const says = (found: BmcBefore | string): string => (typeof found === "string" ? found : `over ${found.protocol}`);
-  return step.read("check how its BMC can be restarted", check, { timeout: "3m", says });
+  return step.read("check how its BMC can be restarted", check, { says });
 }
 
 /** The refusal for a firmware update in progress that is visible only over the protocol that would restart the BMC. */
@@ -118,7 +118,7 @@ export async function restartBmc(
   const restarted = { isOk: true, text: `its BMC responds again after a ${request}, and the power is ${power}` };
   if (wasDown) return restarted;
 
-  const now = await step.read("check when its BMC started", (signal) => routeOf(machine, ports, signal), { timeout: "3m" });
+  const now = await step.read("check when its BMC started", (signal) => routeOf(machine, ports, signal));
   const startedAt = typeof now === "string" ? undefined : now.startedAt;
   if (startedAt === undefined || before.startedAt === undefined) {
     const isOk = result === "done";

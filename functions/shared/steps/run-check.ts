@@ -59,8 +59,5 @@ async function untilDecided(title: string, { within }: Check, step: Step, read: 
     if (state.is === "not-yet") throw new Error(state.seen);
     return state;
   };
-  return (
-    (await step.until(title, decided, { every: "5s", within, planned: assumed })) ??
-    (await step.read(`${title}: why not`, read, { timeout: "2m" }))
-  );
+  return (await step.until(title, decided, { every: "5s", within, planned: assumed })) ?? (await step.read(`${title}: why not`, read));
 }

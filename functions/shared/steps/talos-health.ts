@@ -1,4 +1,4 @@
-import { explain, type Step, TerminalError, withTimeout } from "#events";
+import { explain, type Step, TerminalError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { judgeTalos, readAnywhere, type TalosVerdict } from "../probes/talos-health.ts";
@@ -7,9 +7,6 @@ import { misconfigurationOf } from "../rules/talos-health.ts";
 
 /** A site's own function has the Talos port only if it lists it in `uses`. */
 export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Partial<Pick<PublicPorts, "talos">>;
-
-/** The timeout for the last reading of Talos. It is shorter than the timeout of the step itself. */
-const lastReadMs = 20_000;
 
 export const hasTalosAccess = (ports: TalosHealthPorts): ports is Required<TalosHealthPorts> =>
   ports.talos !== undefined && !ports.talos.absent;
@@ -30,9 +27,7 @@ export async function requireTalosRunning(machine: string, step: Step, ports: Ta
   };
   if (await step.until(name, isRunning, { every: "2s", within: bootTimeout(machine, ports), planned: "running" })) return;
   const unread = (error: unknown): TalosVerdict => ({ isBack: false, seen: explain(error) });
-  const last = await step.read(name + talosFaultSuffix, (signal) =>
-    judgeTalos(machine, ports, withTimeout(signal, lastReadMs)).catch(unread),
-  );
+  const last = await step.read(name + talosFaultSuffix, (signal) => judgeTalos(machine, ports, signal).catch(unread));
   if (last.isBack) return;
   step.endsAs("check-failed");
   throw new TerminalError(`${machine} has a Ready Node, but ${last.seen}`, { hint: `lightsout why ${machine}` });
@@ -42,7 +37,7 @@ export async function requireTalosRunning(machine: string, step: Step, ports: Ta
 export async function failIfMisconfigured(machine: string, step: Step, ports: TalosHealthPorts): Promise<void> {
   if (!hasTalosAccess(ports)) return;
   const read = (signal: AbortSignal): Promise<string | null> =>
-    readAnywhere(ports.inventory.machine(machine), undefined, ports.talos, withTimeout(signal, lastReadMs)).then(
+    readAnywhere(ports.inventory.machine(machine), undefined, ports.talos, signal).then(
       (health) => misconfigurationOf(health)?.error ?? null,
       () => null,
     );

@@ -108,7 +108,7 @@ async function byBmc(machine: string, step: Step, ports: Ports): Promise<Forced>
       () => ({ objection: null }),
       (error: unknown) => (error instanceof RefusedError ? { objection: error.message } : Promise.reject(error)),
     );
-  const timing = { every: "5s", timeout: "30s", within: "2m", planned: { objection: null } } as const;
+  const timing = { every: "5s", within: "2m", planned: { objection: null } } as const;
   const reading = await step.until<{ objection: string | null }>("read Off a second time", readAgain, timing);
   const why = reading ? reading.objection : "its BMC stopped responding while the machine was off";
   return why === null ? "proven" : failed(machine, why);
