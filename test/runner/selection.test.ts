@@ -50,7 +50,7 @@ test("an essential file uses up the budget first, and a new file runs even then"
 
 test("npm test runs a whole recovery, upgrade, wake and site function", () => {
   const selected = select(findTestFiles(fileURLToPath(root)), "fast", readTimes()).map(({ file }) => file);
-  expect(Object.keys(essentialFiles)).toEqual(["recovery", "upgrade", "wake", "site function"]);
+  expect(Object.keys(essentialFiles)).toEqual(["recovery", "hang with each power method", "upgrade", "wake", "site function"]);
   for (const file of Object.values(essentialFiles)) expect(selected).toContain(file);
 });
 

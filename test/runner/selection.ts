@@ -10,6 +10,7 @@ export const quickSeconds = 0.3;
 /** The files that `npm test` runs however long they take. Each follows one of the main jobs from its event to its end. */
 export const essentialFiles = {
   recovery: "test/functions/recovery/lost.test.ts",
+  "hang with each power method": "test/ordinary/hang.test.ts",
   upgrade: "test/functions/upgrade/upgrade.test.ts",
   wake: "test/functions/scaling/arrival.test.ts",
   "site function": "test/e2e/functions.test.ts",

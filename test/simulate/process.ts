@@ -10,6 +10,7 @@ import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
+import { checkAttestation } from "#config/wire/attested.ts";
 import { createDeclared } from "#config/wire/declared.ts";
 import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { machinesOf, patienceOf } from "#config/wire/machines.ts";
@@ -293,7 +294,7 @@ export async function startProcess(options: {
       pinOf: async () => undefined,
       testMessages: async () => [],
       tokens: async () => [],
-      attested: async () => ({ counts: false, power: "unknown" }),
+      attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
     });
     const notifier =
       chats.length === 0

@@ -1,0 +1,4 @@
+import { expectCells } from "./expect-cells.ts";
+import { lossGoals, speedGoals } from "./goals.ts";
+
+expectCells([...speedGoals.cells, ...lossGoals.cells]);

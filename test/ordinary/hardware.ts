@@ -1,0 +1,38 @@
+import type { FakeMachine } from "#functions/testing/mod.ts";
+
+/** The parts of one machine that can break, or that an operator can touch. */
+export interface Hardware {
+  readonly box: FakeMachine;
+  setCord(isIn: boolean): void;
+  setSupply(works: boolean): void;
+  setLink(isUp: boolean): void;
+  hang(): void;
+  isHung(): boolean;
+}
+
+/** From now on, the machine has power only while its outlet, its cord and its supply all pass it on. */
+export function wireUp(box: FakeMachine): Hardware {
+  const { feed } = box;
+  const chain = { outlet: true, cord: true, supply: true };
+  const switchOf = (part: keyof typeof chain) => (isLive: boolean, byLightsout?: boolean) => {
+    chain[part] = isLive;
+    feed(chain.outlet && chain.cord && chain.supply, byLightsout);
+  };
+  box.feed = switchOf("outlet");
+  let hungKernel: string | undefined;
+  return {
+    box,
+    setCord: switchOf("cord"),
+    setSupply: switchOf("supply"),
+    setLink(isUp) {
+      box.isolate(!isUp);
+      // AMT and Wake-on-LAN use the host's network port.
+      box.bmc.silent = !isUp && box.facts.bmc?.kind !== "redfish";
+    },
+    hang() {
+      hungKernel = box.kernel();
+      box.hang();
+    },
+    isHung: () => box.kernel() === hungKernel,
+  };
+}

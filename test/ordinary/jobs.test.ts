@@ -1,0 +1,4 @@
+import { expectCells } from "./expect-cells.ts";
+import { jobs } from "./jobs.ts";
+
+expectCells(jobs.cells);

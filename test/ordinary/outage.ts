@@ -1,0 +1,110 @@
+// Plays one failure, and judges it by the fake machines and the operator's phone alone.
+import type { Conditions } from "#test/functions/slow-devices.ts";
+import { type Hardware, wireUp } from "./hardware.ts";
+import { startOperator } from "./operator.ts";
+import { startPods } from "./pods.ts";
+import { minutes, type OrdinaryRig, onCall, type Setup, serves, tickMs, withRig } from "./rig.ts";
+import { brokenAmong, inMinutes, type Outcome } from "./table.ts";
+
+export interface Failure {
+  begin(hardware: Hardware): void;
+  /** How long the failure lasts, whatever anyone does. */
+  readonly forMs?: number;
+  end?(hardware: Hardware): void;
+  /** The machine never serves again. */
+  readonly isPermanent?: true;
+  /** A power cycle is the cure, so no operator is needed if Lightsout can cut the power. */
+  readonly needsOnlyCut?: true;
+}
+
+/** How the machine's power is switched. The conditions begin after its drill. */
+export type Method = Setup & { readonly conditions?: Conditions };
+
+/** Times count from the failure, and are infinite for what never happened. */
+interface Outage {
+  /** Since when both pods run. */
+  podsAt: number;
+  /** When the Node was first Ready again. */
+  readyAt: number;
+  /** Since when the machine serves, with nothing urgent on the phone. */
+  backAt: number;
+  /** The most copies of the database that ran at once. */
+  copies: number;
+  /** For how long the phone called the outage over while it lasted. */
+  falseCalmMs: number;
+  cuts: number;
+  hasOpenAlarm: boolean;
+  readonly actions: readonly string[];
+}
+
+const never = Number.POSITIVE_INFINITY;
+const limits = { podsMs: 20 * minutes, returnMs: 10 * minutes, falseCalmMs: minutes, actions: 3 };
+/** For so long before a failure and after the machine's return, Lightsout watches a healthy site. */
+const marginMs = 5 * minutes;
+
+async function watch(rig: OrdinaryRig, failure: Failure): Promise<Outage> {
+  const { box, clock, elapsed, phones } = rig;
+  const hardware = wireUp(box);
+  const pods = startPods(rig);
+  await clock.sleep(marginMs);
+
+  rig.begin();
+  const olderMessages = phones.all.length;
+  failure.begin(hardware);
+  if (failure.forMs) void clock.sleep(failure.forMs).then(() => failure.end?.(hardware));
+  const actions = startOperator(rig, hardware);
+  await clock.sleep(tickMs);
+  const olderCuts = box.did.off;
+
+  const outage: Outage = { podsAt: never, readyAt: never, backAt: never, copies: 0, falseCalmMs: 0, cuts: 0, hasOpenAlarm: false, actions };
+  const since = (before: number, isTrue: boolean) => (isTrue ? Math.min(before, elapsed()) : never);
+  const giveUpAt = Math.max(50 * minutes, (failure.forMs ?? 0) + 20 * minutes);
+  while (elapsed() < Math.min(outage.backAt + marginMs, giveUpAt)) {
+    await clock.sleep(tickMs);
+    pods.reconcile();
+    const messages = phones.of(onCall).slice(olderMessages);
+    const alarms = messages.filter(({ machines, severity }) => severity !== "news" && machines.includes(box.name));
+    const isUrgent = messages.some(({ over, severity }) => severity === "urgent" && !over);
+    const isStillDown = !box.up() && !pods.bothRun() && box.uptimeMs() > elapsed();
+    outage.podsAt = since(outage.podsAt, pods.bothRun());
+    outage.backAt = since(outage.backAt, serves(box) && !isUrgent);
+    outage.copies = Math.max(outage.copies, pods.copies());
+    outage.cuts = box.did.off - olderCuts;
+    outage.hasOpenAlarm = alarms.some(({ over }) => !over);
+    if (box.isReady()) outage.readyAt = Math.min(outage.readyAt, elapsed());
+    if (isStillDown && alarms.length > 0 && !outage.hasOpenAlarm) outage.falseCalmMs += tickMs;
+  }
+  return outage;
+}
+
+function judge({ box, world }: OrdinaryRig, failure: Failure, outage: Outage): string[] {
+  const { forMs, isPermanent = false, needsOnlyCut } = failure;
+  const canCut = box.facts.mains !== undefined || box.facts.bmc?.can?.includes("off");
+  const healthyAt = forMs ?? Math.min(outage.readyAt, limits.podsMs);
+  return brokenAmong({
+    "two copies": outage.copies > 1,
+    "unsafe act": world.violations().length > 0,
+    "second power cycle": outage.cuts > 1,
+    "pods late": outage.podsAt > limits.podsMs,
+    "machine late": !isPermanent && outage.backAt > healthyAt + limits.returnMs,
+    "nobody notified": isPermanent && !outage.hasOpenAlarm,
+    "false all-clear": outage.falseCalmMs > limits.falseCalmMs,
+    "too many actions": outage.actions.length > (needsOnlyCut && canCut ? 0 : limits.actions),
+  });
+}
+
+/** The machine under test fails while it runs a Deployment's pod, and a StatefulSet's pod with a volume. */
+export function playOutage(failure: Failure, method: Method): Promise<Outcome & Outage> {
+  return withRig(method, async (rig) => {
+    rig.devices.set(method.conditions ?? {});
+    const outage = await watch(rig, failure);
+    const { actions, backAt, cuts, podsAt } = outage;
+    const figures = `pods ${inMinutes(podsAt, 1)}, machine ${inMinutes(backAt, 1)}, cuts ${cuts}`;
+    return {
+      ...outage,
+      text: actions.length > 0 ? `${inMinutes(podsAt)} (${actions.length})` : inMinutes(podsAt),
+      broken: judge(rig, failure, outage),
+      details: [figures, ...actions, ...rig.world.violations()].join("; "),
+    };
+  });
+}

@@ -1,0 +1,213 @@
+// One process of the simulator over slow devices, at trust `auto` and with the settings that `init` writes.
+import { loadCommands } from "#adapters/cli/groups.ts";
+import { parseConfig } from "#config/load.ts";
+import type { Config } from "#config/schema/schema.ts";
+import { machinesOf } from "#config/wire/machines.ts";
+import { createMemoryStore, readJournal } from "#events";
+import { hardwareOf } from "#functions/shared/fleet/drills.ts";
+import { createFakeTime, createFakeWorld, type FakeClock, type FakeMachine, type FakeWorld } from "#functions/testing/mod.ts";
+import { createSlowDevices, type SlowDevices } from "#test/functions/slow-devices.ts";
+import { createPhones, type OnPhone, type Phones } from "#test/simulate/phones.ts";
+import { type Process, paces, startProcess } from "#test/simulate/process.ts";
+
+export const minutes = 60_000;
+export const tickMs = 5000;
+export const onCall = "on-call";
+const fromEnv = (name: string): string => `\${env:${name}}`;
+export const login = { user: "lightsout", password: fromEnv("BMC_PASSWORD") };
+
+const pace = { leases: paces.quick.leases, lookMs: { ...paces.close.lookMs, nodes: 5000, serving: minutes, power: minutes } };
+
+/** Receives the story of a cell, line by line. */
+export type Story = (line: string) => void;
+
+export interface Setup {
+  /** Names that start with `cp` are control planes. Default: three of them, and two workers. */
+  readonly machines?: readonly string[];
+  /** The machine under test. Default `w-01`. */
+  readonly target?: string;
+  /** Default: two minutes. */
+  readonly bootMs?: number;
+  /** The target's keys in lightsout.yaml. Default: a Redfish BMC. */
+  readonly targetKeys?: object;
+  /** Further keys at the top of lightsout.yaml. */
+  readonly siteKeys?: object;
+  /** False for BMCs that show no sign of a restart. */
+  readonly hasResetTime?: false;
+  readonly story?: Story;
+}
+
+export interface OrdinaryRig {
+  /** The machine under test. */
+  readonly box: FakeMachine;
+  readonly world: FakeWorld;
+  readonly clock: FakeClock;
+  readonly devices: SlowDevices;
+  readonly phones: Phones;
+  readonly lightsout: Process;
+  /** Starts the stopwatch and the story. */
+  begin(): void;
+  elapsed(): number;
+  note: Story;
+  type: Process["type"];
+}
+
+/** Whether the machine's Node is Ready and takes pods. */
+export const serves = ({ isReady, node }: FakeMachine): boolean =>
+  isReady() && node.exists && !node.unschedulable && node.taintedAt === undefined;
+
+function configOf({ machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"], siteKeys, targetKeys }: Setup, target: string): Config {
+  const written = {
+    site: "test",
+    trust: "auto",
+    evictAfter: "30s",
+    storage: "none",
+    serving: "approve",
+    people: { [onCall]: { role: "admin", ntfy: fromEnv("NTFY") } },
+    machines: machines.map((name, index) => ({
+      name,
+      uuid: `4c4c4544-0033-4a10-8051-c7c04f5a32${index + 10}`,
+      macs: [`52:54:00:00:00:${index + 10}`],
+      address: `192.0.2.${index + 10}`,
+      bmc: { kind: "redfish", address: `192.0.2.${index + 110}`, ...login },
+      ...(name.startsWith("cp") ? { role: "control-plane", pool: "control" } : { pool: "general" }),
+      ...(name === target && targetKeys),
+    })),
+    ...siteKeys,
+  };
+  const env = { BMC_PASSWORD: "a-password", NTFY: "https://ntfy.invalid/lightsout-0123456789abcdef0123456789abcdef" };
+  return parseConfig(JSON.stringify(written), { file: "lightsout.yaml", folder: "/nowhere", env });
+}
+
+function worldOf(config: Config, clock: FakeClock, { bootMs = 2 * minutes, hasResetTime }: Setup): FakeWorld {
+  const machines = machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc }));
+  const world = createFakeWorld(clock, { machines, etcd: true });
+  Object.assign(world.api, { watchMs: pace.lookMs.nodes, datesUnknownNodes: true });
+  for (const { bmc, host } of world.machines()) {
+    host.bootMs = bootMs;
+    if (hasResetTime !== false) Object.assign(bmc, { reportsResets: true, bootSignal: { kind: "reset-time" } });
+  }
+  return world;
+}
+
+function describeMessage({ edits, message: { buttons, lines, over, severity, text } }: OnPhone): string {
+  const state = edits === 0 ? "new" : "edited";
+  return `phone, ${over ? "over" : state}, ${severity}: ${[text, ...lines].join(" | ")} [${buttons.map(({ label }) => label)}]`;
+}
+
+async function start(setup: Setup): Promise<OrdinaryRig> {
+  const { hasResetTime, story, target = "w-01" } = setup;
+  const config = configOf(setup, target);
+  const time = createFakeTime({ turns: 0 });
+  const clock = time.clock();
+  AbortSignal.timeout = (ms) => {
+    const limit = new AbortController();
+    void clock.sleep(ms).then(() => limit.abort(new DOMException("timed out", "TimeoutError")));
+    return limit.signal;
+  };
+  const world = worldOf(config, clock, setup);
+  const devices = createSlowDevices({ hasResetTime });
+  let beganAt = Number.POSITIVE_INFINITY;
+  const elapsed = () => clock.mono() - beganAt;
+  const note: Story = (line) => {
+    if (elapsed() >= 0) story?.(`[${(elapsed() / minutes).toFixed(1)}] ${line}`);
+  };
+  const phones = createPhones(clock, { kind: "ntfy", people: [onCall] }, (shown) => note(describeMessage(shown)));
+  let typed = 0;
+  const lightsout = await startProcess({
+    name: "lightsout",
+    config,
+    time,
+    pace,
+    store: createMemoryStore({ clock }),
+    ports: devices.portsOf(world, clock),
+    chats: [phones.chat],
+    wallOffsetMs: 0,
+    sabotage: {},
+    log: {
+      fact: (run, fact) => story && note(`  ${run.function}: ${JSON.stringify(fact).slice(0, 240)}`),
+      note: (level, message) => level !== "info" && note(`log: ${message}`),
+    },
+    onTyped: (_, deliver) => deliver(`typed-${++typed}`),
+  });
+  const type: Process["type"] = async (command) => {
+    const result = await lightsout.type(command);
+    note(`$ ${command} -> ${result ? `${result.exit}: ${result.out}` : "still running"}`);
+    return result;
+  };
+  const begin = () => {
+    beganAt = clock.mono();
+  };
+  return { box: world.machine(target), world, clock, devices, phones, lightsout, begin, elapsed, note, type };
+}
+
+const runsOf = ({ lightsout }: OrdinaryRig) => Array.fromAsync(lightsout.worker.runs.newest());
+
+/** Adds to the story what each run waits for, which no journal shows. */
+async function noteWaits(rig: OrdinaryRig): Promise<void> {
+  const noted = new Map<string, string>();
+  for (; ; await rig.clock.sleep(tickMs)) {
+    for (const { function: name, key, reason, run, status } of await runsOf(rig)) {
+      const line = `  ${name} ${key}, ${status}: ${reason}`;
+      if (noted.get(run) !== line) rig.note(line);
+      noted.set(run, line);
+    }
+  }
+}
+
+/**
+ * Waits for a new run of a function, and approves its questions. Returns `ok`, or how else the run ended.
+ * @param cause a command, or a change of the world, that starts the run
+ */
+export async function runToEnd(rig: OrdinaryRig, functionId: string, cause: string | (() => void)): Promise<string> {
+  const { clock, lightsout, type } = rig;
+  const older = new Set((await runsOf(rig)).map(({ run }) => run));
+  if (typeof cause === "string") {
+    const result = await type(`lightsout ${cause}`);
+    if (result?.exit) return `refused: ${result.out}`;
+  } else cause();
+  for (const deadline = clock.mono() + 90 * minutes; ; await clock.sleep(tickMs)) {
+    const run = (await runsOf(rig)).findLast((one) => one.function === functionId && !older.has(one.run));
+    if (run?.status === "parked" || clock.mono() > deadline) return run ? `${run.status}: ${run.reason}` : "not started";
+    if (run?.status === "asking") await type(`lightsout approve ${run.run} --yes`);
+    if (run?.status !== "finished") continue;
+    const last = (await readJournal(lightsout.worker.runtime.store, run.subject)).entries.at(-1);
+    if (last?.is === "finished") return last.status === "ok" ? "ok" : `${last.status}: ${last.reason}`;
+  }
+}
+
+/** The target passes a real drill. The others only get the record of one, which is cheaper. */
+async function drill(rig: OrdinaryRig): Promise<void> {
+  const { box, clock, lightsout, world } = rig;
+  for (const { host, name } of world.machines().filter((other) => other !== box)) {
+    const record = { run: "before", offMs: 5000, bootMs: host.bootMs + 10_000, gpus: 0, at: new Date(clock.now()).toISOString() };
+    await lightsout.worker.runtime.settings.setDrill(name, { ...record, hardware: await hardwareOf(name, world.ports) });
+  }
+  await clock.sleep(minutes);
+  const end = box.facts.bmc || box.facts.mains ? await runToEnd(rig, "drill", `drill ${box.name}`) : "ok";
+  if (end !== "ok") throw new Error(`The drill before the test ended as ${end}`);
+  // A change to the drill's length must not shift the failure against the leases and polls.
+  await clock.sleep(minutes - (clock.mono() % minutes));
+}
+
+/** Runs `play` on a drilled site whose devices are still quick. Use one rig at a time. */
+export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => Promise<Result>): Promise<Result> {
+  // Fake time would run on while a command loads.
+  await loadCommands();
+  const { random } = Math;
+  const { timeout } = AbortSignal;
+  // Without jitter, a cell always gives the same result.
+  Math.random = () => 0.5;
+  let rig: OrdinaryRig | undefined;
+  try {
+    rig = await start(setup);
+    if (setup.story) void noteWaits(rig);
+    await drill(rig);
+    return await play(rig);
+  } finally {
+    rig?.lightsout.kill();
+    rig?.clock.kill();
+    Math.random = random;
+    AbortSignal.timeout = timeout;
+  }
+}
