@@ -136,7 +136,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
  */
 export function withBudgets(
   functions: readonly FunctionSpec[],
-  { guards, machines }: Pick<Config, "guards" | "machines">,
+  { guards, machines }: { readonly guards: Pick<Config["guards"], "budget">; readonly machines: readonly unknown[] },
 ): readonly FunctionSpec[] {
   const { perMachine, fleet = `${Math.max(4, Math.floor(machines.length / 50))}/24h` } = guards.budget;
   const budget = { perMachine, fleet };

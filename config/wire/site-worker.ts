@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createNotify } from "#adapters/notify/notices.ts";
+import { createNotify, type NoticeAudience } from "#adapters/notify/notices.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type BaseOptions,
@@ -19,6 +19,7 @@ import {
   LightsoutError,
   nearest,
   type RuntimeLog,
+  type SiteSecrets,
   type Worker,
   type WorkerOptions,
 } from "#events";
@@ -26,7 +27,7 @@ import { createGpus } from "#functions/gpus/controllers/gpus.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { createEvictions } from "#functions/recovery/controllers/eviction/evictions.ts";
-import { withLearnedPatience } from "#functions/recovery/controllers/patience.ts";
+import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/controllers/patience.ts";
 import { createBaselines } from "#functions/repair/controllers/baseline/baselines.ts";
 import { createDiagnoses, explainOutage } from "#functions/repair/controllers/diagnosis/diagnoses.ts";
 import { createCapacity } from "#functions/scaling/planner/capacity.ts";
@@ -47,7 +48,7 @@ import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
 import { functionFor, isBuiltin, withBudgets } from "./functions.ts";
-import { policyOf, stopFile, stormLimits } from "./policy.ts";
+import { policyOf, stopFile } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
@@ -69,6 +70,33 @@ type WorldPorts = Omit<
   | "policy"
 >;
 
+/** The settings of a site that its worker needs. */
+interface SiteSettings extends Required<Pick<WorkerOptions, "approvals" | "keep">> {
+  readonly site: string;
+  readonly budget: Config["guards"]["budget"];
+  readonly policy: Ports["policy"];
+  readonly secrets: SiteSecrets;
+  readonly audience: NoticeAudience;
+  readonly writtenTimes: (machine: string) => WrittenTimes | undefined;
+  readonly stopped: SiteWorker["stopped"];
+}
+
+/** Extracts the worker's settings from a configuration. */
+export function siteSettings(config: Config): SiteSettings {
+  const written = new Map(config.machines.map((machine) => [machine.name, machine.written]));
+  return {
+    site: config.site,
+    budget: config.guards.budget,
+    policy: policyOf(config),
+    secrets: siteSecrets(config),
+    audience: { ...notifyLists(config.people, config.notify), reachable: reachable(config.people) },
+    approvals: config.approvals,
+    keep: retentionOf(config.keep),
+    writtenTimes: (machine) => written.get(machine),
+    stopped: stopFile(config),
+  };
+}
+
 export interface SiteWorker {
   readonly worker: Worker;
   readonly ports: Ports;
@@ -79,11 +107,11 @@ export interface SiteWorker {
 }
 
 /**
- * Creates the worker for one configuration, with all guards and settings. The program passes ports to real devices, the simulator passes
- * simulated ones. The worker is not started.
+ * Creates a site's worker with all guards. The program passes ports to real devices; the simulator and the tests pass fake ones. The worker
+ * is not started.
  */
 export function createSiteWorker(
-  config: Config,
+  { approvals, audience, budget, keep, policy, secrets, site, stopped, writtenTimes }: SiteSettings,
   options: {
     readonly store: EventStore;
     readonly clock: Clock;
@@ -96,16 +124,13 @@ export function createSiteWorker(
   } & Pick<BaseOptions & WorkerOptions, "prepare" | "leases">,
 ): SiteWorker {
   const { clock, drills, leases, log, prepare, store, world } = options;
-  const { site } = config;
-  const functions = withBudgets(options.functions, config);
+  const functions = withBudgets(options.functions, { guards: { budget }, machines: options.inventory.machines() });
   const rules = { precedence: createPrecedence(functions), check: knownNames(options.inventory) };
-  const base = createWorkerBase({ site, store, clock, functions, secrets: siteSecrets(config), ...rules, ...(prepare && { prepare }) });
+  const base = createWorkerBase({ site, store, clock, functions, secrets, ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;
   const { picture, settings } = runtime;
   const now = () => clock.now();
-  const written = new Map(config.machines.map((machine) => [machine.name, machine.written]));
-  const inventory = withLearnedPatience(options.inventory, runtime, (machine) => written.get(machine));
-  const stopped = stopFile(config);
+  const inventory = withLearnedPatience(options.inventory, runtime, writtenTimes);
 
   const powers = withOutlets(withFlashRecords(world.power, store, now), { mains: world.mains, inventory, clock });
   const others = {
@@ -121,9 +146,9 @@ export function createSiteWorker(
     baselines: createBaselines({ store, clock, ports: { ...world, inventory } }),
     gpuRepairs: createGpuRepairs(store),
     repairs: createRepairs(store),
-    policy: policyOf(config),
+    policy,
   };
-  const storm = stormLimits(config);
+  const { storm } = policy;
   const ports: Ports = {
     ...others,
     diagnoses: createDiagnoses({ runtime, ports: others }),
@@ -138,9 +163,9 @@ export function createSiteWorker(
     makeSafe: createMakeSafe(ports),
     planActs: createPlanActs({ runtime, ports, isBuiltin }),
     explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
-    notify: createNotify({ clock, log, store }, { ...notifyLists(config.people, config.notify), reachable: reachable(config.people) }),
-    approvals: config.approvals,
-    keep: retentionOf(config.keep),
+    notify: createNotify({ clock, log, store }, audience),
+    approvals,
+    keep,
     machines: knownMachines(ports),
     log,
     ...(leases && { leases }),

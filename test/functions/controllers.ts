@@ -1,26 +1,21 @@
-import { parseConfig } from "#config/load.ts";
+import type { SiteWorker } from "#config/wire/site-worker.ts";
 import { startWatchers } from "#config/wire/start-watchers.ts";
-import type { Controller, Stop, Worker } from "#events";
-import type { Ports } from "#functions/shared/define/define.ts";
-import { guardsOf } from "./assemble.ts";
+import type { Controller, Stop } from "#events";
+import { defaultConfig } from "./assemble.ts";
 
-const defaults = parseConfig("{ site: test, grace: 40s, machines: [{ name: any }] }", {
-  file: "lightsout.yaml",
-  folder: "/nonexistent",
-  env: {},
-});
+export type ControllerOptions = Partial<Parameters<typeof startWatchers>[1]> & { config?: object };
 
 /** Starts the product's list of controllers over fake ports. */
 export async function startControllers(
-  { ports, worker }: { worker: Worker; ports: Ports },
-  { config, ...options }: Partial<Parameters<typeof startWatchers>[1]> & { config?: object } = {},
+  { guardsOver, ports, worker }: Pick<SiteWorker, "worker" | "ports" | "guardsOver">,
+  { config, ...options }: ControllerOptions = {},
 ): Promise<Stop> {
   const stops: Stop[] = [];
   const started = (stop: Stop) => void stops.unshift(stop);
   const watching = { watchesCluster: true, watchesTalos: !ports.talos.absent, arms: undefined, refused: () => undefined };
   await startWatchers(
-    { ...defaults, machines: ports.inventory.machines(), ...config },
-    { ...watching, worker, ports, guardsOver: (look) => guardsOf(look.runtime, look), started, stopAfterWorker: started, ...options },
+    { ...defaultConfig, machines: ports.inventory.machines() as typeof defaultConfig.machines, ...config },
+    { ...watching, worker, ports, guardsOver, started, stopAfterWorker: started, ...options },
   );
   return async () => {
     for (const stop of stops.splice(0)) await stop();

@@ -33,7 +33,7 @@ export interface Story {
   readonly data: unknown;
   readonly facts?: Partial<FakeMachineOptions>;
   /** The API needs etcd's quorum. */
-  readonly etcd?: true;
+  readonly etcd?: boolean;
   readonly stored?: (store: EventStore, now: number) => Promise<void>;
   readonly prepare?: (world: FakeWorld) => void;
   /** What each worker knows about the machine. */
@@ -74,7 +74,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, etcd, stored, evidence, facts, prepare, meanwhile, looks }: Story,
+  { spec, data, etcd = false, stored, evidence, facts, prepare, meanwhile, looks }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {

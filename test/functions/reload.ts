@@ -1,14 +1,7 @@
 import { onTestFinished } from "vitest";
-import { createWorker, type EventDefinition, type FunctionSpec } from "#events";
-import { createRuns } from "#events/runs/runs.ts";
-import { createSettings } from "#events/state/settings.ts";
-import type { Ports } from "#functions/shared/define/define.ts";
-import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
-import { createDrills } from "#functions/shared/fleet/drills.ts";
-import { createHistory } from "#functions/shared/fleet/history.ts";
-import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
-import { createPrecedence } from "#functions/shared/rules/precedence.ts";
-import { guardsOf, type Rig } from "./rig.ts";
+import type { FunctionSpec } from "#events";
+import { assemble } from "./assemble.ts";
+import type { Rig } from "./rig.ts";
 
 /**
  * What a reload of lightsout.yaml does: a second worker with the configuration that is declared now takes every run over from the first
@@ -16,19 +9,7 @@ import { guardsOf, type Rig } from "./rig.ts";
  */
 export async function reload(rig: Rig, functions: readonly FunctionSpec[]): Promise<void> {
   const { runtime, clock, world } = rig;
-  const { store } = runtime;
-  const functionOf = ({ type }: EventDefinition) => functions.find((spec) => spec.on.type === type) ?? { id: type };
-  const ports: Ports = {
-    ...world.ports,
-    drills: createDrills(createSettings(store), clock),
-    restrictions: createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() }),
-    history: createHistory(store, () => clock.now()),
-    childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
-  };
-  const worker = createWorker({
-    ...{ site: "test", store, clock, functions, ports: { ...ports }, precedence: createPrecedence(functions) },
-    guards: ({ runtime: mine }) => guardsOf(mine, { ports }),
-  });
+  const { worker } = assemble({ store: runtime.store, clock, world, functions });
   await worker.start();
   onTestFinished(() => worker.stop());
   await rig.worker.stop();

@@ -1,20 +1,11 @@
 import { onTestFinished } from "vitest";
-import {
-  type Approvals,
-  createMemoryStore,
-  type Entry,
-  type FunctionSpec,
-  type RunSummary,
-  type RuntimeContext,
-  readJournal,
-  type Worker,
-} from "#events";
+import type { SiteWorker } from "#config/wire/site-worker.ts";
+import { createMemoryStore, type Entry, type FunctionSpec, type RunSummary, type RuntimeContext, readJournal, type Worker } from "#events";
 import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
-import type { Policy } from "#functions/shared/rules/policy.ts";
 import {
   createFakeTime,
   createFakeWorld,
@@ -24,8 +15,8 @@ import {
   line,
   nothingDone,
 } from "#functions/testing/mod.ts";
-import { assemble, guardsOf } from "./assemble.ts";
-import { only, startControllers } from "./controllers.ts";
+import { assemble, guardsOf, type SiteOptions } from "./assemble.ts";
+import { type ControllerOptions, only, startControllers } from "./controllers.ts";
 import type { SlowDevices } from "./slow-devices.ts";
 
 export { guardsOf };
@@ -38,6 +29,7 @@ export interface Rig {
   readonly worker: Worker;
   readonly ports: Ports;
   readonly runtime: RuntimeContext;
+  readonly guardsOver: SiteWorker["guardsOver"];
   /** Set to a path to have a STOP file. */
   stopFile: string | undefined;
   /** Sends an event as an operator, and returns the first run that it starts. */
@@ -49,45 +41,48 @@ export interface Rig {
   ended(run: string): Promise<string>;
   /** Waits until `met`; throws after an hour of fake time (or `withinMs`). */
   until(what: string, met: () => Promise<unknown> | unknown, withinMs?: number): Promise<void>;
-  /** Returns the run's open question. */
+  /** Waits until the run asks, and answers. */
   answer(run: string, approve: boolean, actor?: string): Promise<void>;
   runsOf(machine: string): Promise<readonly RunSummary[]>;
+  /** Lets fake time pass. */
+  pass(minutes: number): Promise<void>;
+  /** Every entry of the attention list, including news. */
+  entries: RuntimeContext["attention"]["all"];
+  /** Restarts the controllers, which forget all that is not in the store. `changes` also apply to later restarts. */
+  restart(changes?: ControllerOptions): Promise<void>;
   /** Stops only the controllers, as a reload does. */
   stopControllers(): Promise<void>;
   /** For a test of many rigs; the end of the test stops what is left. */
   stop(): Promise<void>;
 }
 
-/** A Lightsout with fake ports and fake time. It has every guard, and by default `node-lost` and the power functions. */
-export async function startRig(
-  options: FakeWorldOptions & {
-    /** Starts the product's controllers: all, or those with these names. Without it, only open incidents are retried. */
-    watch?: boolean | readonly string[];
-    /** Changes or leaves out controllers, instead of the choice by `watch`. */
-    adapt?: ReturnType<typeof only>;
-    drills?: boolean;
-    functions?: readonly FunctionSpec[];
-    approvals?: Approvals;
-    supplies?: Ports["supplies"];
-    /** Makes the devices take time. Without it, they answer at once. */
-    devices?: SlowDevices;
-    policy?: Partial<Policy>;
-    written?: Parameters<typeof assemble>[0]["written"];
-  },
-): Promise<Rig> {
+interface RigOptions extends FakeWorldOptions, SiteOptions {
+  /** Starts the product's controllers: all, or those with these names. Without it, only open incidents are retried. */
+  watch?: boolean | readonly string[];
+  /** Changes or leaves out controllers, instead of the choice by `watch`. */
+  adapt?: ReturnType<typeof only>;
+  functions?: readonly FunctionSpec[];
+  /** Makes the devices take time. Without it, they answer at once. */
+  devices?: SlowDevices;
+}
+
+/** The worker of `serve`, with fake ports and fake time. By default its functions are `node-lost` and the power functions. */
+export async function startRig(options: RigOptions): Promise<Rig> {
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   // A watcher misses a machine after 40 s. That leaves a test 30 s until the recovery acts, as without one.
   const world = createFakeWorld(clock, { ...(options.watch && { patience: "70s" }), ...options });
-  Object.assign(world.policy, options.policy);
   Object.assign(world.ports, options.devices?.portsOf(world, clock));
   const { functions = builtin } = options;
-  const { ports, worker } = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
+  const site = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
+  const { guardsOver, ports, worker } = site;
   const { runtime, runs } = worker;
   await worker.start();
   const names = options.watch === true ? undefined : ["incidents", ...(options.watch || [])];
-  const stopControllers = await startControllers({ worker, ports }, { adapt: options.adapt ?? only(names) });
+  const controllers: ControllerOptions = { adapt: options.adapt ?? only(names) };
+  let stopRunning = await startControllers(site, controllers);
+  const stopControllers = async () => stopRunning();
   const stops: (() => void | Promise<void>)[] = [stopControllers];
   stops.push(
     () => worker.stop(),
@@ -105,6 +100,7 @@ export async function startRig(
     worker,
     ports,
     runtime,
+    guardsOver,
     stopFile: undefined,
     async say(type, data, { actor = "alice", id, origin = "operator" } = {}) {
       const accepted = await worker.accept({
@@ -140,6 +136,12 @@ export async function startRig(
       if (asked?.is !== "asked") throw new Error(`run ${run} asks nothing`);
       const { step, nonce, digest } = asked;
       await rig.say("approval-decided", { run, step, nonce, digest, approve }, { actor });
+    },
+    pass: (minutes) => clock.sleep(minutes * 60_000),
+    entries: () => runtime.attention.all(),
+    async restart(changes) {
+      await stopControllers();
+      stopRunning = await startControllers(site, Object.assign(controllers, changes));
     },
     stopControllers,
     stop,

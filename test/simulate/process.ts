@@ -16,7 +16,7 @@ import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { machinesOf, patienceOf } from "#config/wire/machines.ts";
 import { tellPeople } from "#config/wire/notifier.ts";
 import { stormLimits } from "#config/wire/policy.ts";
-import { createSiteWorker } from "#config/wire/site-worker.ts";
+import { createSiteWorker, siteSettings } from "#config/wire/site-worker.ts";
 import { startWatchers } from "#config/wire/start-watchers.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import {
@@ -267,7 +267,7 @@ export async function startProcess(options: {
       ...spec,
       revision: (spec.revision ?? 0) + (options.upgrades ?? 0),
     }));
-    const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
+    const { worker, ports, guardsOver, stopped } = createSiteWorker(siteSettings(config), {
       ...{
         store: life.store,
         clock,

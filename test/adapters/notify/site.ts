@@ -2,7 +2,6 @@ import { onTestFinished } from "vitest";
 import type { Chat, Message } from "#adapters/chat/port.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
-import { withBudgets } from "#config/wire/functions.ts";
 import { machinesOf } from "#config/wire/machines.ts";
 import {
   type Controller,
@@ -80,7 +79,7 @@ export async function startPeople(options: Options = {}) {
     ...rest,
     kv: { ...kv, list: (bucket) => fail("list", bucket) ?? kv.list(bucket), put: (...put) => fail("put", put[0]) ?? kv.put(...put) },
   });
-  const functions = (builtin: readonly FunctionSpec[]) => [...builtin, ...withBudgets(options.functions ?? [], config)];
+  const functions = (builtin: readonly FunctionSpec[]) => [...builtin, ...(options.functions ?? [])];
   const processes: Process[] = [];
   const start = async () => {
     const started = await startProcess({

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createPreflight } from "#functions/operator/preflight.ts";
 import { witnessesThatAgree } from "#functions/shared/rules/identity.ts";
-import { guardsOf, type Rig, rack, startRig, untouched } from "../rig.ts";
+import { type Rig, rack, startRig, untouched } from "../rig.ts";
 
 /** The guards' objections to acting on a machine, as lines. */
 async function against(rig: Rig, machine: string): Promise<string[]> {
@@ -79,7 +79,7 @@ test("with trust observe a person sees the verdict of every other guard, includi
   const rig = await startRig({ machines: rack.map((name) => ({ name, trust: "observe" as const })) });
   await rig.runtime.reservations.reserve("machine/gpu-02", "run-1", rig.clock.now(), () => true);
   await rig.runtime.reservations.reserve("machine/gpu-02", "run-2", rig.clock.now(), () => true);
-  const guards = guardsOf(rig.runtime, rig.world);
+  const { guards } = rig.runtime;
   const found = await createPreflight(guards, rig.runtime.specs)("gpu-02");
   expect(found.map(({ against: acts, guard, says }) => [acts.join("+"), says, guard])).toEqual([
     ["recovery+off+on", "observe", "trust"],

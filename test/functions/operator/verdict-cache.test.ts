@@ -5,7 +5,7 @@ import { surveyReadiness } from "#functions/operator/readiness/survey.ts";
 import { createVerdictCache, guardScopes } from "#functions/operator/verdict-cache.ts";
 import { hardwareOf } from "#functions/shared/fleet/drills.ts";
 import { createFlashes } from "#functions/shared/records/firmware.ts";
-import { guardsOf, startRig } from "../rig.ts";
+import { startRig } from "../rig.ts";
 
 const minutes = 60_000;
 const names = Array.from({ length: 30 }, (_, index) => `m${index}`);
@@ -34,7 +34,7 @@ async function startSite({ extraGuard } = {}) {
     ports,
     drills: true,
     pinOf: async () => undefined,
-    guardsOver: (look) => [...guardsOf(look.runtime, look, () => rig.stopFile, true), ...(extraGuard ? [extraGuard] : [])].map(counted),
+    guardsOver: (look) => [...rig.guardsOver(look), ...(extraGuard ? [extraGuard] : [])].map(counted),
   };
   const rows = createVerdictCache();
   const recoveries = createVerdictCache();
@@ -168,6 +168,6 @@ test("no machine reads as protected while the cluster does not answer", async ()
 });
 
 test("every standard guard has a scope", async () => {
-  const { ports, runtime } = await startRig({ machines: ["m0"] });
-  expect(Object.keys(guardScopes)).toEqual(expect.arrayContaining(guardsOf(runtime, { ports }).map(({ name }) => name)));
+  const { runtime } = await startRig({ machines: ["m0"] });
+  expect(Object.keys(guardScopes)).toEqual(expect.arrayContaining(runtime.guards.map(({ name }) => name)));
 });

@@ -4,8 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { newFunction } from "#config/commands/init/function.ts";
-import { parseConfig } from "#config/load.ts";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { functionSchedules, schedulesController } from "#config/wire/schedules.ts";
 import { createMemoryStore, dayMs, hourMs, runController } from "#events";
 import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
@@ -22,7 +21,7 @@ async function loadTemplate() {
   const { file } = await newFunction({ folder, name: "nightly", template: "nightly" });
   const source = readFileSync(file, "utf8");
   writeFileSync(file, source.replace('["worker-01", "vm-01"]', JSON.stringify(six)).replace('"UTC"', '"Europe/Berlin"'));
-  return withBudgets(await loadFunctions(folder), parseConfig("site: lab", { file: "test", folder, env: {} }));
+  return await loadFunctions(folder);
 }
 
 /** The time at which Berlin's clocks show this hour, on a day counted from 15 March. They go forward in the night before day 14. */

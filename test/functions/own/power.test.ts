@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { parseConfig } from "#config/load.ts";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent, type FunctionSpec, planEvent, powerOffRequested, powerOnRequested } from "#functions/mod.ts";
 import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
 import powerOff from "#functions/power/power-off.ts";
@@ -10,7 +9,7 @@ import { lastOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 import { scaleOf } from "../scaling/site.ts";
 
 const machine = "gpu-02";
-const config = parseConfig("guards: { budget: { perMachine: [9/24h] } }", { file: "test", folder: "/nowhere", env: {} });
+const budget = { perMachine: ["9/24h"] };
 const own = (id: string, handler, more: object = {}) =>
   defineFunction({ id, apiVersion: 2, on: defineMachineEvent(id), timeout: "30s", ...more }, async (run) => void (await handler(run)));
 const tooHot = own("too-hot", ({ step }) => step.powerOff("off", machine, { within: "1h" }));
@@ -25,7 +24,7 @@ const acting = own("acting", ({ ports, step }) => switchOff(machine, false, step
 });
 
 async function start(functions: readonly FunctionSpec[] = [tooHot, cool, needed, emitting, acting]) {
-  const rig = await startRig({ machines: rack, functions: withBudgets([...(await loadFunctions(undefined)), ...functions], config) });
+  const rig = await startRig({ machines: rack, functions: [...(await loadFunctions(undefined)), ...functions], budget });
   const send = (type: string) => rig.say(type, { machine }, { origin: "external" });
   const settle = async () => {
     await rig.clock.sleep(1000);
@@ -201,7 +200,6 @@ describe("a finished command to be on leaves no standing order", () => {
 });
 
 describe("a function's limit", () => {
-  const defaults = parseConfig("site: lab", { file: "test", folder: "/nowhere", env: {} });
   const both = { perMachine: ["3/6h"], fleet: "6/24h" };
 
   /** Runs a function that powers off each of the machines and on again, and returns how its runs ended. */
@@ -211,7 +209,7 @@ describe("a function's limit", () => {
       await step.sleep("night", "2m");
       await step.powerOn("on", event.data.machine);
     };
-    const functions = withBudgets([...(await loadFunctions(undefined)), own("night", handler, { limit })], defaults);
+    const functions = [...(await loadFunctions(undefined)), own("night", handler, { limit })];
     const rig = await startRig({ machines: rack, functions });
     const reasons = [];
     for (const name of machines) {

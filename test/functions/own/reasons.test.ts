@@ -1,10 +1,9 @@
 // When a function's restart is skipped, called off, or repeated only with approval.
 import { describe, expect, test } from "vitest";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import * as lo from "#functions/mod.ts";
 import { crashEverywhere, createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
-import { configOf } from "#test/adapters/triggers/rig.ts";
 import { assemble } from "../assemble.ts";
 import { lastOf, lost, type Rig, rack, startRig, untouched } from "../rig.ts";
 
@@ -12,7 +11,7 @@ const machine = "gpu-02";
 const minutes = 60_000;
 const stuck = lo.defineMachineEvent("stuck");
 const builtin = await loadFunctions(undefined);
-const config = configOf("{ guards: { budget: { perMachine: [9/6h], fleet: 9/24h } } }");
+const budget = { perMachine: ["9/6h"], fleet: "9/24h" };
 const alertmanager = { tls: {}, match: {}, machineLabels: ["node"], alerts: { Stuck: { event: "stuck", match: {}, data: {} } } };
 const acting = { uses: ["inventory", "power", "cluster", "talos"], acts: ["cordon", "force-off", "power-on"], aim: "on" };
 const protectedPod = { name: "db-0", owner: "StatefulSet/db", blockedBy: "db" };
@@ -42,7 +41,7 @@ const ways = [
 
 async function start(spec, box = {}) {
   const machines = rack.slice(0, 6).map((name) => ({ name, ...box }));
-  const rig = await startRig({ machines, functions: withBudgets([...builtin, spec], config) });
+  const rig = await startRig({ machines, functions: [...builtin, spec], budget });
   await rig.clock.sleep(minutes);
   const began = rig.clock.now();
   const alert = async (status, { name = machine, since = began } = {}) => {

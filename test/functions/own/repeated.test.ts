@@ -1,7 +1,6 @@
 // Repeated and simultaneous events for a site's own functions.
 import { describe, expect, test } from "vitest";
-import { parseConfig } from "#config/load.ts";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import * as lo from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { assemble } from "../assemble.ts";
@@ -45,9 +44,9 @@ const ways = [
   ["an emitted reboot", emit(lo.machineRebootRequested), {}],
 ] as const;
 
-async function start(functions, { budget = "{ perMachine: [9/6h], fleet: 9/24h }", ...options } = {}) {
-  const config = parseConfig(`guards: { budget: ${budget} }`, { file: "test", folder: "/nowhere", env: {} });
-  return await startRig({ machines: rack, functions: withBudgets([...builtin, ...[functions].flat()], config), ...options });
+async function start(functions, options = {}) {
+  const budget = { perMachine: ["9/6h"], fleet: "9/24h" };
+  return await startRig({ machines: rack, functions: [...builtin, ...[functions].flat()], budget, ...options });
 }
 const alert = (rig: Rig, name = machine, type = "stuck") => rig.say(type, { machine: name }, { origin: "external" });
 const boots = ({ world }: Pick<Rig, "world">, name = machine) => Number(world.machine(name).bootID().split("-").at(-1));
@@ -217,7 +216,7 @@ describe("turns", () => {
 
 describe("budgets", () => {
   test.for([1, 2])("a function gets all %i restarts of a machine, and one recovery is left", async (count) => {
-    const rig = await start(own(restart), { budget: `{ perMachine: [${count}/24h] }` });
+    const rig = await start(own(restart), { budget: { perMachine: [`${count}/24h`] } });
     for (let sent = 0; sent < count; sent++) {
       await rig.clock.sleep(30 * minutes);
       expect(await rig.ended(await alert(rig))).toBe("ok");
@@ -229,7 +228,7 @@ describe("budgets", () => {
   });
 
   test("functions and recoveries do not share the fleet's budget", async () => {
-    const rig = await start(own(restart), { budget: "{ fleet: 1/24h }" });
+    const rig = await start(own(restart), { budget: { fleet: "1/24h" } });
     expect(await rig.ended(await alert(rig, "gpu-01"))).toBe("ok");
     const refused = await alert(rig, "gpu-03");
     await shows(rig, refused, "the fleet's budget for your functions is used up (1/24h");
@@ -238,14 +237,14 @@ describe("budgets", () => {
   });
 
   test("uses that 0.5.0 has stored still count", async () => {
-    const rig = await start(own(restart), { budget: "{ perMachine: [1/24h] }" });
+    const rig = await start(own(restart), { budget: { perMachine: ["1/24h"] } });
     await rig.runtime.reservations.reserve(`machine/${machine}`, "old", rig.clock.now(), () => true);
     expect(await rig.ended(await alert(rig))).toBe("refused");
     await shows(rig, await lost(rig), "gpu-02's budget is used up (1/24h, by runs old)");
   });
 
   test("a function's battery-off uses the budget, and takes no machine from a person's run", async () => {
-    const rig = await start(own(emit(lo.batteryOffRequested, { reason: "too hot" })), { budget: "{}" });
+    const rig = await start(own(emit(lo.batteryOffRequested, { reason: "too hot" })), { budget: {} });
     const cycle = await rig.say("power-cycle", { machine });
     await Promise.all(rack.map((name) => alert(rig, name)));
     await rig.clock.sleep(15 * minutes);

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { parseConfig } from "#config/load.ts";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { cordon, defineCommand, defineFunction, defineMachineEvent, type FunctionSpec, planEvent, uncordon, z } from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { lastOf, type Rig, rack, startRig, untouched } from "../rig.ts";
@@ -8,7 +7,7 @@ import { scaleOf } from "../scaling/site.ts";
 
 const machine = "gpu-02";
 const stuck = defineMachineEvent("stuck");
-const config = parseConfig("guards: { budget: { perMachine: [1/24h] } }", { file: "test", folder: "/nowhere", env: {} });
+const budget = { perMachine: ["1/24h"] };
 const base = { id: "own", apiVersion: 2, on: stuck, timeout: "30s" } as const;
 const claiming = { acts: ["cordon"], uses: ["inventory", "cluster"] } as const;
 
@@ -17,7 +16,8 @@ const restarting = (options: object, declared: object = {}) =>
 const start = async (own: FunctionSpec, box: object = {}) =>
   startRig({
     machines: rack.map((name) => ({ name, ...box })),
-    functions: withBudgets([...(await loadFunctions(undefined)), own], config),
+    functions: [...(await loadFunctions(undefined)), own],
+    budget,
   });
 const alert = (rig: Rig, name = machine) => rig.say("stuck", { machine: name }, { origin: "external" });
 const boots = ({ world }: Pick<Rig, "world">) => Number(world.machine(machine).bootID().split("-").at(-1));

@@ -1,6 +1,6 @@
 // What becomes of a request, by its sender and by the machine's earlier state. All cases run at once, each on its own machine.
 import { expect, test } from "vitest";
-import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { createRecords } from "#events";
 import * as lo from "#functions/mod.ts";
 import { overrides } from "#test/docs/senders.ts";
@@ -57,10 +57,10 @@ async function verdictOn(rig: Rig, { machine, request, sender }): Promise<string
 }
 
 test("the verdict for each sender, request and earlier state", async () => {
-  const budgets = { guards: { budget: { perMachine: ["9/6h"], fleet: "999/24h" } }, machines: [] };
   const rig = await startRig({
     machines: cases.map(({ machine }) => machine),
-    functions: withBudgets([...(await loadFunctions(undefined)), ...functions], budgets),
+    functions: [...(await loadFunctions(undefined)), ...functions],
+    budget: { perMachine: ["9/6h"], fleet: "999/24h" },
   });
   Object.assign(rig.world.policy, { upgrade: { ...rig.world.policy.upgrade, maxUnavailable: cases.length } });
   for (const { machine, state } of cases) await states[state](rig, machine);

@@ -128,7 +128,7 @@ test("a machine that is found off: a person is asked, and after a refusal it sta
   expect(await rig.ended(run)).toBe("denied");
   const lines = await rig.lines(run);
   expect(lines.find((line) => line.startsWith("asked"))).toContain("somebody may be working on it");
-  expect(lines.at(-1)).toBe("finished denied: bring it back: declined by bob");
+  expect(lines.at(-1)).toBe("finished denied: Approve powering on: declined by bob");
   expect(box.writes).toEqual([]);
   expect(box.node.unschedulable).toBe(false);
 });

@@ -1,11 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createMemoryStore, createWorker, type GuardSources, runController, startRounds } from "#events";
+import { createMemoryStore, runController, startRounds } from "#events";
 import { recoveryController } from "#functions/recovery/controllers/controller.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
-import { createHistory } from "#functions/shared/fleet/history.ts";
-import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
-import { guardsOf, type Rig, rack, startRig, untouched } from "../rig.ts";
+import { assemble } from "../assemble.ts";
+import { type Rig, rack, startRig, untouched } from "../rig.ts";
 
 const minuteMs = 60_000;
 
@@ -154,17 +153,7 @@ test.each([-2, 2])(
     const store = createMemoryStore({ clock });
     const world = createFakeWorld(clock, { machines: rack, patience: "70s" });
     const begin = async (mine: ReturnType<typeof time.clock>) => {
-      const ports = { ...world.ports, history: createHistory(store, () => clock.now()) };
-      const guards = (sources: GuardSources) => guardsOf(sources.runtime, { ports });
-      const worker = createWorker({
-        site: "test",
-        store,
-        clock: mine,
-        functions: [nodeLost],
-        ports: { ...ports },
-        guards,
-        precedence: createPrecedence([nodeLost]),
-      });
+      const { ports, worker } = assemble({ store, clock: mine, world, functions: [nodeLost] });
       const { runtime, runs } = worker;
       await worker.start();
       const stops = [

@@ -6,7 +6,7 @@ import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import coldStart from "#functions/ups/cold-start.ts";
-import { guardsOf, rack, startRig, untouched } from "../rig.ts";
+import { rack, startRig, untouched } from "../rig.ts";
 
 const minutes = 60_000;
 const morning = defineFunction({ id: "morning", apiVersion: 2, on: defineMachineEvent("morning") }, async ({ event, step }) => {
@@ -17,16 +17,15 @@ const morning = defineFunction({ id: "morning", apiVersion: 2, on: defineMachine
 async function smallSite() {
   const rig = await startRig({
     machines: rack.slice(0, 6),
-    functions: [nodeLost, powerOn, powerOff, coldStart, { ...morning, own: "added" }],
+    functions: [nodeLost, powerOn, powerOff, coldStart, morning],
     watch: ["recovery", "late-leases", "storms", "power", "attention"],
   });
-  const { clock, ports, runtime, worker, world } = rig;
+  const { clock, guardsOver, ports, runtime, worker, world } = rig;
   await clock.sleep(minutes);
-  const guardsOver = (look) => guardsOf(look.runtime, look);
   return {
     rig,
     boxes: world.machines(),
-    pass: (count: number) => clock.sleep(count * minutes),
+    pass: rig.pass,
     storms: () => createStorms(runtime.store).all(),
     problems: async (kind: string) => (await runtime.attention.all()).filter((entry) => entry.kind === kind),
     readiness: async () =>

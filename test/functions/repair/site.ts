@@ -29,7 +29,7 @@ export async function startSite(
     rig,
     box,
     runs,
-    pass: (count: number) => rig.clock.sleep(count * minutes),
+    pass: rig.pass,
     /** What was done to the machine: restarts of services, reboots, how often it went off, and taints. */
     done: ({ did, system } = box) => ({ restarts: system.restarted, reboots: did.reboot, off: did.off, taints: did.taint }),
     serves: () => box.isReady() && !box.node.unschedulable && box.node.taintedAt === undefined,

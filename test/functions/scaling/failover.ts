@@ -37,9 +37,9 @@ export async function measureFailover(bootMs: number, fail: (box: FakeMachine) =
     host.bootMs = bootMs;
     bmc.bootSignal = { kind: "counter" };
   }
-  const { ports, worker } = assemble({ functions, store: createMemoryStore({ clock }), clock, world, written: {} });
+  const { guardsOver, ports, worker } = assemble({ functions, store: createMemoryStore({ clock }), clock, world, written: {} });
   await worker.start();
-  const stop = await startControllers({ worker, ports });
+  const stop = await startControllers({ worker, ports, guardsOver });
   const until = async (what: string, met: () => unknown, everyMs = 1000): Promise<number> => {
     for (const end = clock.mono() + 90 * minutes; !(await met()); await clock.sleep(everyMs))
       if (clock.mono() > end) throw new Error(`not within 90 minutes: ${what}`);

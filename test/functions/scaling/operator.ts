@@ -2,17 +2,16 @@ import { isBuiltin } from "#config/wire/functions.ts";
 import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
-import { storm } from "../assemble.ts";
-import { guardsOf, type Rig } from "../rig.ts";
+import type { Rig } from "../rig.ts";
 
 /** The operator's API over a site, without the parts that need a configuration. */
-export function operatorOf({ ports, worker }: Rig) {
+export function operatorOf({ guardsOver, ports, worker }: Rig) {
   const options: Partial<OperatorOptions> = {
     ...{ worker, ports, ingress: "test", version: "0", drills: false, stopFile: () => undefined, pinOf: async () => undefined },
-    limits: storm,
+    limits: ports.policy.storm,
     clusterHealth: () => ({ ok: true, detail: "" }),
     configs: createFakeOperator().configs,
-    guardsOver: (look) => guardsOf(look.runtime, { ports: { ...ports, ...look.ports } }),
+    guardsOver,
   };
   return createOperatorApi(options as OperatorOptions);
 }

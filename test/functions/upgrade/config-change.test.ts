@@ -5,7 +5,7 @@ import { startRig } from "../rig.ts";
 test("a run whose machine is removed from the configuration ends, names the machine, and people are told what it left there", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"] });
   const box = rig.world.machine("gpu-02");
-  const { inventory } = rig.world.ports;
+  const { inventory } = rig.ports;
   const known = inventory.machine.bind(inventory);
   box.pods = [{ name: "web-0", owner: "StatefulSet/web" }];
   const run = await rig.say("power-off-requested", { machine: "gpu-02" });

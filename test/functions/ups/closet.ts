@@ -1,18 +1,16 @@
 import { onTestFinished } from "vitest";
-import { createMemoryStore, createWorker } from "#events";
+import { createMemoryStore } from "#events";
 import { createIncarnation } from "#events/testing/incarnation.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
-import { createShed } from "#functions/shared/fleet/shed.ts";
-import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { fedBy, type UpsPolicy } from "#functions/shared/rules/ups/battery.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
 import batteryBack from "#functions/ups/battery-back.ts";
 import batteryOff from "#functions/ups/battery-off.ts";
+import { assemble } from "../assemble.ts";
 import { only, startControllers } from "../controllers.ts";
-import { guardsOf } from "../rig.ts";
 
 export const policy: UpsPolicy = {
   off: [
@@ -50,17 +48,13 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster
   }));
   const spawn = async () => {
     const life = createIncarnation({ store, clock: time.clock(), ports: { ...world.ports, supplies }, onPoint: () => undefined });
-    const ports = { ...(life.ports as unknown as Ports), shed: createShed(life.store, () => clock.now()) };
     const functions = [batteryOff, batteryBack, powerOn, powerOff, powerCycle];
-    const worker = createWorker({
-      ...{ site: "test", store: life.store, clock: life.clock, ports, precedence: createPrecedence(functions) },
-      functions,
-      guards: ({ runtime }) => guardsOf(runtime, { ports }),
-    });
+    const site = assemble({ store: life.store, clock: life.clock, world: { ports: life.ports as unknown as Ports }, functions });
+    const { worker } = site;
     onTestFinished(life.kill);
     await worker.start();
     const adapt = only(["recovery", "power", "ups", "ups-storage"]);
-    await startControllers({ worker, ports }, { adapt, intervalsMs: { nodes: 10_000 } });
+    await startControllers(site, { adapt, intervalsMs: { nodes: 10_000 } });
     return { worker, kill: life.kill };
   };
   const { kill, worker } = await spawn();

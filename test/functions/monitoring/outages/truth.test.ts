@@ -24,10 +24,10 @@ function createSite() {
 
   async function start() {
     const life = createIncarnation({ store, ports: {}, clock: time.clock(), onPoint: () => undefined });
-    const { ports, worker } = assemble({ store: life.store, clock: life.clock, world, functions: [nodeLost, powerCycle] });
+    const { guardsOver, ports, worker } = assemble({ store: life.store, clock: life.clock, world, functions: [nodeLost, powerCycle] });
     const needed = only(["incidents", "recovery", "outages"]);
     await worker.start();
-    await startControllers({ worker, ports }, { adapt: needed });
+    await startControllers({ worker, ports, guardsOver }, { adapt: needed });
     onTestFinished(life.kill);
     return { worker, kill: life.kill, report: () => readReport({ runtime: worker.runtime, ports }, { since }) };
   }

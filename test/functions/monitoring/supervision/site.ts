@@ -1,4 +1,3 @@
-import { withBudgets } from "#config/wire/functions.ts";
 import { defineEvent, defineFunction, z } from "#functions/mod.ts";
 import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
@@ -21,17 +20,15 @@ export const forward = (id: string, on, to, more = {}) =>
 
 /** A rig with these functions. Each machine may be restarted twice, and the fleet four times. */
 export async function startWith(functions, options = {}) {
-  const config = { guards: { budget: { perMachine: ["2/6h"] } }, machines: [] };
   const rig = await startRig({
     machines: rack,
-    functions: withBudgets([nodeLost, powerCycle, powerOff, ...functions], config),
+    functions: [nodeLost, powerCycle, powerOff, ...functions],
+    budget: { perMachine: ["2/6h"] },
     ...options,
   });
-  const pass = (minutes: number) => rig.clock.sleep(minutes * 60_000);
   const alert = (name = machine, type = "ping") => rig.say(type, { machine: name }, { origin: "external" });
   return {
     ...rig,
-    pass,
     alert,
     problems: functionProblems(rig.runtime),
     restarts: (name = machine) => rig.world.machine(name).did.on,
@@ -40,7 +37,7 @@ export async function startWith(functions, options = {}) {
     async repeat(times: number, send = () => alert(), everyMinutes = 6) {
       for (let sent = 0; sent < times; sent++) {
         await send();
-        await pass(everyMinutes);
+        await rig.pass(everyMinutes);
       }
     },
   };

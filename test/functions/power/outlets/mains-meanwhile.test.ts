@@ -4,7 +4,7 @@ import { loadFunctions } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
 import { createPreflight } from "#functions/operator/preflight.ts";
 import { reload } from "../../reload.ts";
-import { guardsOf, lost, rack, startRig } from "../../rig.ts";
+import { lost, rack, startRig } from "../../rig.ts";
 import { minutes } from "../../scaling/site.ts";
 import { type FedSite, machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
 
@@ -85,8 +85,8 @@ test.each([
   ["only a plug", pi, ["recovery", "off"]],
   ["Wake-on-LAN and a plug", { switchedBy: "wol", outlets: 1 } as const, ["recovery"]],
 ])("lists show that the cut of a machine with %s asks before its drill", async (_, options, against) => {
-  const { ports, runtime } = await startRig({ machines: [{ name: machine, ...options }] });
-  const objections = await createPreflight(guardsOf(runtime, { ports }), await loadFunctions(undefined))(machine);
+  const { runtime } = await startRig({ machines: [{ name: machine, ...options }] });
+  const objections = await createPreflight(runtime.guards, await loadFunctions(undefined))(machine);
   expect(objections).toContainEqual(expect.objectContaining({ guard: "mains", says: "ask", against }));
 });
 

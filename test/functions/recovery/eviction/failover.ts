@@ -22,9 +22,16 @@ export async function measureEviction(bootMs: number, fail: (box: FakeMachine) =
   const failing = world.machine("w1");
   failing.host.bootMs = bootMs;
   const slow = { ports: { ...world.ports, os: withSilentPeers(world.ports, clock).os } };
-  const { ports, worker } = assemble({ functions, store: createMemoryStore({ clock }), clock, world: slow, written: {}, drills: true });
+  const { guardsOver, ports, worker } = assemble({
+    functions,
+    store: createMemoryStore({ clock }),
+    clock,
+    world: slow,
+    written: {},
+    drills: true,
+  });
   await worker.start();
-  const stop = await startControllers({ worker, ports });
+  const stop = await startControllers({ worker, ports, guardsOver });
   try {
     world.workloads.set("web", { replicas: 1 });
     // A failure right after a renewal takes longest to notice.

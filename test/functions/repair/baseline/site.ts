@@ -1,8 +1,7 @@
-import { onTestFinished } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { DeviceError } from "#events";
 import { endOf } from "../../clusters.ts";
-import { only, startControllers } from "../../controllers.ts";
+import { only } from "../../controllers.ts";
 import { startRig } from "../../rig.ts";
 
 const functions = await loadFunctions(undefined);
@@ -12,7 +11,7 @@ export const silent = () => Promise.reject(new DeviceError("LO_STORAGE", { targe
 /** Machines with an item of every kind. `box` is the first, named `a`. */
 export async function startSite(machines = ["a", "b"], before = async (_rig) => undefined) {
   const rig = await startRig({ machines, functions });
-  const { clock, runtime, world } = rig;
+  const { world } = rig;
   world.api.watchMs = 20_000;
   for (const box of world.machines()) {
     Object.assign(box.host, {
@@ -32,22 +31,13 @@ export async function startSite(machines = ["a", "b"], before = async (_rig) => 
   world.ports.storage.devices = async (kind, node = "a") =>
     node === "a" ? [{ node, id: "3", name: kind === "ceph" ? "osd.3" : "/data", isReady: storage[kind] && !box.node.unschedulable }] : [];
   await before(rig);
-  const watch = () => startControllers(rig, { adapt: only(["baseline", "recovery", "diagnosis", "attention"]) });
-  let stop = await watch();
-  onTestFinished(() => stop());
-  const pass = (minutes: number) => clock.sleep(minutes * 60_000);
-  await pass(1);
+  await rig.restart({ adapt: only(["incidents", "baseline", "recovery", "diagnosis", "attention"]) });
+  await rig.pass(1);
   return {
     ...rig,
     box,
     storage,
-    pass,
-    entries: () => runtime.attention.all(),
     order: async (type: string, data = {}) => endOf(rig, await rig.say(type, { machine: "a", ...data })),
-    async restart() {
-      await stop();
-      stop = await watch();
-    },
   };
 }
 

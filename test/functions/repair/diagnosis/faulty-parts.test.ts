@@ -1,10 +1,10 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { unknownHardware } from "#adapters/power/hardware.ts";
 import { subscribedRecord } from "#adapters/triggers/bmc/records.ts";
 import { alertsRecord, LightsoutError, partFaultsRecord } from "#events";
 import { findFaultyParts } from "#functions/repair/controllers/diagnosis/faulty-parts.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
-import { only, startControllers } from "../../controllers.ts";
+import { only } from "../../controllers.ts";
 import { startRig } from "../../rig.ts";
 import { inNoTime, operatorOf } from "../../scaling/operator.ts";
 
@@ -20,7 +20,7 @@ const faulty = (...faults) => ({
 
 async function startSite() {
   const rig = await startRig({ machines: ["a", "b"] });
-  const { clock, ports, runtime, worker, world } = rig;
+  const { ports, worker, world } = rig;
   world.api.watchMs = 10_000;
   /** What a BMC reports, instead of the state of its machine. */
   const readings = {};
@@ -35,22 +35,15 @@ async function startSite() {
       return { ...real, hardware };
     },
   };
-  const adapt = only(["power", "hardware", "diagnosis", "attention"]);
-  const watch = () => startControllers({ worker, ports: { ...ports, power } }, { adapt });
+  const adapt = only(["incidents", "power", "hardware", "diagnosis", "attention"]);
   await ports.cluster.watch(() => undefined);
-  let stop = await watch();
-  onTestFinished(() => stop());
-  const pass = (minutes) => clock.sleep(minutes * 60_000);
-  await pass(2);
-  const entries = () => runtime.attention.all();
+  await rig.restart({ ports: { ...ports, power }, adapt });
+  await rig.pass(2);
   return {
-    ...{ ...rig, readings, pass, entries },
-    listed: async () => (await entries()).map(({ id, machines }) => `${id} ${machines}`).toSorted(),
+    ...rig,
+    readings,
+    listed: async () => (await rig.entries()).map(({ id, machines }) => `${id} ${machines}`).toSorted(),
     accept: (problem) => worker.accept({ type: "problem-accepted", data: { problem }, origin: "operator", source: "test", actor: "alice" }),
-    async restart() {
-      await stop();
-      stop = await watch();
-    },
   };
 }
 

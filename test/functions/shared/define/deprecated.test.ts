@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { createArms } from "#adapters/netboot/arms.ts";
-import { withBudgets } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
 import {
   type Act,
@@ -143,7 +142,7 @@ test.each([
       await step.act("on", powerOn(data.machine, ports));
     },
   );
-  const rig = await startRig({ machines: ["a", "b"], functions: withBudgets([spec], { guards: { budget }, machines: [] } as never) });
+  const rig = await startRig({ machines: ["a", "b"], functions: [spec], budget });
   expect(await rig.ended(await rig.say("asked", data, { origin: "external" }))).toBe("ok");
   const run = await rig.say("asked", { machine: second }, { origin: "external" });
   await rig.until("the budget holds it back", async () => (await rig.summary(run))?.reason.includes("is used up (1/24h"));

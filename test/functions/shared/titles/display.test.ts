@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { withBudgets } from "#config/wire/functions.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { detailsOf } from "#functions/operator/screen/run.ts";
 import { traitsById } from "#functions/shared/rules/traits.ts";
@@ -83,7 +82,7 @@ test("a site's steps keep their names and results, even with the name of a built
       await step.read("fans", () => 6);
     },
   );
-  const { cli, out, pass } = await start({ own: withBudgets([spec], { guards: { budget: { perMachine: [], fleet: "4/24h" } } }) });
+  const { cli, out, pass } = await start({ own: [spec] });
   const steps = /note its boot id: abc.*Count the fans: 6/s;
   expect(await out("emit ping machine=w-1 --plan")).toMatch(steps);
   await cli("emit ping machine=w-1");
@@ -97,7 +96,7 @@ test("a structured result is shown as lines of fields, and a simple one behind i
     await step.read("nested", () => ({ disk: { bay: 2, serial: "S1" } }));
     await step.read("long", () => Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`fan${index}`, index])));
   });
-  const { cli, out, pass } = await start({ own: withBudgets([spec], { guards: { budget: { perMachine: [], fleet: "4/24h" } } }) });
+  const { cli, out, pass } = await start({ own: [spec] });
   await cli("emit ping machine=w-1");
   await pass(1);
   expect(await out("show w-1")).toMatch(/simple: fans: 6; ok: yes.*nested:\s+disk\s+bay +2\s+serial +S1.*fan19 +19\s+…/s);
