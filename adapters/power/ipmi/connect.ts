@@ -40,10 +40,19 @@ export interface ConnectOptions {
  * 3 if the BMC returns no list. A suite that is listed may still be disabled. Keeps the first suite that worked, and never falls back to a weaker one.
  */
 export function createConnect(options: ConnectOptions): Connect {
-  const { machine, host, port, password, role, timeouts, transport } = options;
+  const { clock, machine, host, port, password, role, timeouts, transport } = options;
   let known: CipherSuite | undefined = options.cipherSuite;
   /** Whether the last login that the BMC answered was accepted. */
   let wasAccepted = false;
+  /** How long the three requests of the last successful handshake took together. */
+  let handshakeMs = 0;
+
+  /** The timeout of each try. The first suits the BMC's last speed, and the last suits any slow BMC. */
+  const setupWaits = (): number[] =>
+    waits(timeouts.packetMs, timeouts.setupTries).map((waitMs, round) => {
+      if (round === timeouts.setupTries - 1) return Math.max(waitMs, timeouts.onceMs);
+      return round === 0 ? Math.max(waitMs, Math.min(handshakeMs, timeouts.onceMs)) : waitMs;
+    });
 
   const fail = (operation: string, code: DeviceErrorCode, message: string, hint: string, cause?: unknown) =>
     new DeviceError(code, { target: machine, operation, effect: "none" }, `${host}:${port}: ${message}`, { hint, cause });
@@ -116,7 +125,7 @@ export function createConnect(options: ConnectOptions): Connect {
     let refusal = "it lists neither suite 17 nor suite 3";
     /** A refusal that may have meant the suite. It stands if no other suite is accepted. */
     let unclear: DeviceError | undefined;
-    for (const [round, waitMs] of waits(timeouts.packetMs, timeouts.setupTries).entries()) {
+    for (const [round, waitMs] of setupWaits().entries()) {
       let silent = false;
       while (!silent) {
         const suite = candidates[0];
@@ -126,8 +135,10 @@ export function createConnect(options: ConnectOptions): Connect {
         }
         // pyghmi's BMC, which VirtualBMC also uses, ignores a second login from the same client port: use a new port for every retry.
         const line = await transport.open(address, round > 0);
+        const startedAt = clock.mono();
         const result = await attempt(line, suite, Math.max(role, privilege), waitMs, signal);
         if (!("failed" in result)) {
+          handshakeMs = clock.mono() - startedAt;
           wasAccepted = true;
           password.accepted();
           if (await raise(operation, result, privilege, signal)) {

@@ -6,7 +6,7 @@ export interface IpmiTimeouts {
   readonly tries: number;
   /** How often the session set-up is tried. Default 5. */
   readonly setupTries: number;
-  /** Timeout for a request that is never resent. Default 5000. */
+  /** Timeout for a request that is never resent, and for the last try of a set-up. Default 7000, as for all tries of a read. */
   readonly onceMs: number;
   /** Pause before a busy BMC is asked again. Default 5000; shorter pauses have crashed BMCs. */
   readonly busyMs: number;
@@ -21,7 +21,7 @@ export const defaultTimeouts: IpmiTimeouts = {
   packetMs: 1000,
   tries: 4,
   setupTries: 5,
-  onceMs: 5000,
+  onceMs: 7000,
   busyMs: 5000,
   busyTries: 3,
   idleMs: 10_000,

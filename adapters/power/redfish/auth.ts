@@ -14,6 +14,12 @@ const logoutMs = 10_000;
 
 type Headers = Readonly<Record<string, string>>;
 
+interface RunningLogin {
+  readonly done: Promise<void>;
+  /** The signal of the request that has started the login. */
+  readonly signal: AbortSignal | undefined;
+}
+
 /** The login to one BMC: at most one session, shared by all connections. */
 export interface Auth {
   /** Returns the authentication headers for the next request, and logs in first if needed. One rejected login locks the governor. */
@@ -47,7 +53,9 @@ export function createAuth(options: {
   let useBasic = mode === "basic";
   /** Basic stands in while no session is free. Many BMCs have it turned off, so its refusal then says nothing about the password. */
   let standIn: "untried" | "in-use" | "refused" = "untried";
-  let pending: Promise<void> | undefined;
+  let pending: RunningLogin | undefined;
+  /** The service root that a cancelled login has read. The next login continues from there. */
+  let keptRoot: Reply | undefined;
 
   // A login changes nothing on the machine, so it is retried after a broken connection and after `Retry-After`, like a read.
   const send = async (http: Http, request: JsonExchange): Promise<Reply> => {
@@ -62,7 +70,8 @@ export function createAuth(options: {
   };
 
   const login = async (http: Http, signal?: AbortSignal): Promise<void> => {
-    const root = await send(http, { method: "GET", path: "/redfish/v1/", signal });
+    const root = keptRoot ?? (await send(http, { method: "GET", path: "/redfish/v1/", signal }));
+    if (root.status < 300) keptRoot = root;
     // DSP0266 13.3.4.1: the link is readable without a login. Older services only name the SessionService.
     const service = link(root.body, "SessionService");
     const path = link(root.body, "Links", "Sessions") ?? (service ? `${service.replace(/\/$/, "")}/Sessions` : undefined);
@@ -107,10 +116,20 @@ export function createAuth(options: {
     return target === undefined ? reply : send(http, { method: "POST", path: target, body, signal });
   };
 
-  /** Waits for the login of another request, whose deadline may be later. */
-  const join = (running: Promise<void>, signal: AbortSignal): Promise<void> =>
-    raceAbort(running, signal).catch((error: unknown) => {
-      if (error !== signal.reason) throw error;
+  const startLogin = (http: Http, signal?: AbortSignal): Promise<void> => {
+    const done = login(http, signal).finally(() => {
+      pending = undefined;
+      if (!signal?.aborted) keptRoot = undefined;
+    });
+    pending = { done, signal };
+    return done;
+  };
+
+  /** Waits for the login of another request, which has its own deadline. Resolves without a session if that request is cancelled. */
+  const join = (other: RunningLogin, signal?: AbortSignal): Promise<void> =>
+    (signal ? raceAbort(other.done, signal) : other.done).catch((error: unknown) => {
+      if (other.signal?.aborted && !signal?.aborted) return;
+      if (error !== signal?.reason) throw error;
       throw new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation: "login", effect: "none" }, "no answer in time", {
         cause: error,
       });
@@ -130,14 +149,7 @@ export function createAuth(options: {
 
   return {
     async headers(http, signal) {
-      if (useBasic) return basic();
-      if (!session) {
-        const isShared = pending !== undefined;
-        pending ??= login(http, signal).finally(() => {
-          pending = undefined;
-        });
-        await (isShared && signal ? join(pending, signal) : pending);
-      }
+      while (!useBasic && !session) await (pending ? join(pending, signal) : startLogin(http, signal));
       return session ? { "x-auth-token": session.token } : basic();
     },
     refresh: (headers) => (headers.authorization === undefined ? headers : basic()),

@@ -8,7 +8,8 @@ import { createPassword, type PasswordSource } from "../password.ts";
 import type { Power } from "../port.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
-import { discover, type Service } from "./discovery.ts";
+import type { Service } from "./discovery.ts";
+import { createDiscoveryCache } from "./discovery-cache.ts";
 import { createHttp } from "./http.ts";
 import type { Expected } from "./identity.ts";
 import type { Reply } from "./reply.ts";
@@ -42,7 +43,7 @@ export interface Session {
   readonly extras: Client;
   /** Runs `work` on its own connection. */
   alone<T>(work: (client: Client) => Promise<T>): Promise<T>;
-  /** The resources of the machine. Discovered once, and again after the system could not be read. */
+  /** The resources of the machine. Discovered once, and again when the BMC may have changed. */
   service(client: Client, signal?: AbortSignal): Promise<Service>;
   /** The last discovery that succeeded, however old. */
   lastService(): Service | undefined;
@@ -50,9 +51,6 @@ export interface Session {
   system(client: Client, signal?: AbortSignal): Promise<{ service: Service; system: Fields; reply: Reply }>;
   close(): Promise<void>;
 }
-
-/** How soon a discovery is repeated in which an optional resource has failed. */
-const partialMs = 5 * 60_000;
 
 /**
  * Nothing is sent before the first read or act.
@@ -68,9 +66,7 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
     createHttp({ machine, address, tls, tap, secret: password.current, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
   const http = open();
   const reads = createClient({ machine, http, auth, governor, clock });
-  let known: Service | undefined;
-  let last: Service | undefined;
-  let knownAt = 0;
+  const discovery = createDiscoveryCache(machine, expect, clock);
   let closed = false;
 
   const assertOpen = () => {
@@ -79,15 +75,11 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
   };
   const service = async (client: Client, signal?: AbortSignal) => {
     assertOpen();
-    if (known && !(known.isPartial && clock.mono() - knownAt > partialMs)) return known;
-    known = await discover(machine, client, expect, signal);
-    last = known;
-    knownAt = clock.mono();
-    return known;
+    return discovery.service(client, signal);
   };
   return {
     reads,
-    extras: reads.withProof(() => known?.system),
+    extras: reads.withProof(() => discovery.last()?.system),
     async alone(work) {
       const client = createClient({ machine, http: open(), auth, governor, clock });
       try {
@@ -97,16 +89,18 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
       }
     },
     service,
-    lastService: () => last,
+    lastService: discovery.last,
     async system(client, signal) {
       const found = await service(client, signal);
       try {
         const { body, reply } = await client.get(found.system, signal);
         password.accepted();
+        discovery.systemAnswered();
         saw(body, found);
         return { service: found, system: body, reply };
       } catch (error) {
-        known = undefined;
+        // A caller that gives up says nothing about the BMC.
+        if (!signal?.aborted) discovery.systemFailed(error);
         throw error;
       }
     },

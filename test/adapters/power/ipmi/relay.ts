@@ -4,8 +4,8 @@ import { once } from "node:events";
 /** What a relay lets through instead of one datagram. */
 export type Pass = (datagram: Buffer, direction: "to-bmc" | "to-client") => Buffer[];
 
-/** A UDP relay on 127.0.0.1 between one client socket and one BMC that `pass` may drop, repeat or change datagrams in. */
-export async function createRelay(bmcPort: number, pass: Pass) {
+/** A UDP relay on 127.0.0.1 between one client socket and one BMC that `pass` may drop, repeat or change datagrams in. Answers wait for `delay`. */
+export async function createRelay(bmcPort: number, pass: Pass, delay?: () => Promise<void>) {
   const front = createSocket("udp4").bind(0, "127.0.0.1");
   const back = createSocket("udp4").bind(0, "127.0.0.1");
   await Promise.all([once(front, "listening"), once(back, "listening")]);
@@ -16,7 +16,10 @@ export async function createRelay(bmcPort: number, pass: Pass) {
     clients.add(client);
     for (const out of pass(datagram, "to-bmc")) back.send(out, bmcPort, "127.0.0.1");
   });
-  back.on("message", (datagram) => {
+  let isClosed = false;
+  back.on("message", async (datagram) => {
+    if (delay) await delay();
+    if (isClosed) return;
     for (const out of pass(datagram, "to-client")) front.send(out, client, "127.0.0.1");
   });
   return {
@@ -24,6 +27,7 @@ export async function createRelay(bmcPort: number, pass: Pass) {
     /** The client ports seen. */
     clients,
     close() {
+      isClosed = true;
       front.close();
       back.close();
     },

@@ -25,12 +25,13 @@ export async function makeRig(
     host?: Partial<Parameters<typeof createHost>[0]>;
     clock?: Clock;
     pass?: Pass;
+    delay?: () => Promise<void>;
   } = {},
 ) {
   const clock = options.clock ?? steadyClock(1);
   const host = createHost({ name: "m1", clock, bootMs: 30, offMs: 20, shutdownMs: 20, ...options.host });
   const bmc = await createIpmiBmc({ host, clock, user: "admin", password: "secret", ...options.bmc });
-  const relay = options.pass && (await createRelay(bmc.port, options.pass));
+  const relay = options.pass && (await createRelay(bmc.port, options.pass, options.delay));
   const transport = createIpmiTransport({ clock });
   const { uuid, serial } = host.identity;
   const opened: Power[] = [];
