@@ -1,5 +1,5 @@
 import type { Config } from "#config/schema/schema.ts";
-import type { FakeWorld } from "#functions/testing/mod.ts";
+import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 
 const model = "Box";
 const bios = { version: "2.0.0", image: { file: "/images/bios.bin", sha256: "b".repeat(64) } };
@@ -11,6 +11,9 @@ export const withFirmware = (config: Config): Config => ({
   ...config,
   machines: config.machines.map((machine) => (machine.bmc ? { ...machine, firmware: [{ model, bios, bmc, settings }] } : machine)),
 });
+
+/** Whether the BMC runs another version than at the first drill. */
+export const hasOtherBmcFirmware = (box: FakeMachine): boolean => (box.bmc.identity.firmware ?? bmc.version) !== bmc.version;
 
 export function prepareFirmware(world: FakeWorld): void {
   for (const box of world.machines()) {

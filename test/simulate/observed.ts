@@ -122,6 +122,8 @@ export interface Observed extends ExceptionCounter {
   /** How many recoveries the configuration allows the fleet in a day. */
   fleetBudget: number;
   frozen: number | undefined;
+  /** A run has frozen the site, because another machine fell silent at its cut. */
+  isFrozenByRun?: boolean;
   /** Since when the STOP file has been there. */
   stopped: number | undefined;
   /** Machines that run and have lost their network, which no power cycle helps. */
@@ -179,6 +181,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     },
     "freeze-released": () => {
       observed.frozen = undefined;
+      observed.isFrozenByRun = false;
     },
     "hold-requested": ({ name = "" }) => {
       if (!holds.has(name)) holds.set(name, now());
@@ -274,6 +277,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         });
       }
       const one = runs.get(run);
+      if ("step" in fact && fact.step?.endsWith("freeze everything")) observed.isFrozenByRun = true;
       if (one && fact.is === "intent") {
         one.acted ??= now();
         one.acts.add(`${fact.attempt} ${fact.step}`);

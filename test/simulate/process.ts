@@ -186,6 +186,8 @@ export interface Process {
   killAfter(calls: number): void;
   freeze(options?: { readonly guest?: boolean }): void;
   thaw(): void;
+  /** Whether it was frozen at any time within the last `ms`. */
+  wasFrozenWithin(ms: number): boolean;
   /** Reloads the configuration. As in the real program, the new worker starts before the old one stops. */
   reload(config: Config): Promise<void>;
 }
@@ -252,6 +254,7 @@ export async function startProcess(options: {
     },
   });
   let state: Process["state"] = "up";
+  let thawedAt = Number.NEGATIVE_INFINITY;
   const die = (self: Incarnation) => {
     state = "dead";
     self.kill();
@@ -368,10 +371,12 @@ export async function startProcess(options: {
     thaw() {
       if (state !== "frozen") return;
       state = "up";
+      thawedAt = outside.mono();
       life.resume();
       // NTP corrects the wall clock of a resumed virtual machine.
       void clock.sleep(60_000).then(() => clock.set(options.wallOffsetMs));
     },
+    wasFrozenWithin: (ms) => state === "frozen" || outside.mono() - thawedAt <= ms,
     async reload(config) {
       const old = serving;
       serving = await serve(config);

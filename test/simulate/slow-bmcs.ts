@@ -10,6 +10,8 @@ import type { History } from "./simulation.ts";
 /** The histories of lower seeds stay as they are. */
 export const firstWithSlowBmcs = 8_000_000;
 
+export const noBackstopIsReached = "no step of a built-in function reaches its backstop, unless its process stood still";
+
 const requestTimesMs = [100, 100, 300, 1000, 1500, 2500, 4000, 6000];
 const missedShares = [0, 0, 0.02, 0.1];
 

@@ -3,6 +3,7 @@ import type { Readiness } from "#adapters/operator/port.ts";
 import { dayMs, hourMs, minuteMs } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { isMeantToServe } from "./causes.ts";
+import { hasOtherBmcFirmware } from "./firmware-site.ts";
 import { type Site, takesAway } from "./invariants.ts";
 import { controlPlanesIn } from "./maintenance.ts";
 import type { SeenRun } from "./observed.ts";
@@ -22,6 +23,9 @@ interface Obstacle {
   exists(box: FakeMachine, site: Site): boolean;
 }
 
+/** `guards.storm.window`, and the time in which Lightsout notices a failure. */
+const togetherMs = 12 * minuteMs;
+
 const runsOn = ({ name }: FakeMachine, { observed }: Site): SeenRun[] =>
   [...observed.runs.values()].filter(({ machine }) => machine === name);
 
@@ -40,20 +44,12 @@ function hasSpentBudget({ name }: FakeMachine, { observed }: Site): boolean {
   return within(6 * hourMs) >= 2 || within(dayMs) >= 3 || within(7 * dayMs) >= 5 || within(dayMs, unrequested) >= observed.fleetBudget;
 }
 
-/** Whether other machines are still down that failed together, or one whose failure or recovery was within the last hour. */
+/** Whether machines that have power are still silent, and two of them failed together or one within the last hour. */
 function hasMassFailure(_: FakeMachine, site: Site): boolean {
-  const down = site.world.machines().filter((box) => !box.reports() && isMeantToServe(box, site));
-  const areTogether = (one: FakeMachine, other: FakeMachine) => one !== other && Math.abs(one.lastReport() - other.lastReport()) < hourMs;
-  return down.some((one) => site.observed.now() - one.lastReport() < hourMs || down.some((other) => areTogether(one, other)));
+  const down = site.world.machines().filter((box) => box.power() === "on" && !box.reports() && isMeantToServe(box, site));
+  const times = down.map((box) => box.lastReport()).toSorted((one, other) => one - other);
+  return times.some((at, index) => site.observed.now() - at < hourMs || (index > 0 && at - (times[index - 1] ?? 0) < togetherMs));
 }
-
-/** Lightsout freezes the site if another machine falls silent when it cuts one, because their BMCs may have been swapped. */
-const mayHaveCutAnother = (_: FakeMachine, { observed }: Site): boolean =>
-  observed.sent.some(
-    (cut) =>
-      takesAway.has(cut.verb) &&
-      observed.failures.some(({ at, machine }) => machine !== cut.machine && Math.abs(at - cut.at) < 2 * minuteMs),
-  );
 
 const obstacles: readonly Obstacle[] = [
   {
@@ -86,7 +82,7 @@ const obstacles: readonly Obstacle[] = [
   },
   {
     what: "nothing can cut its power",
-    explains: { blocked: ["no-bmc", "wake-only"] },
+    explains: { blocked: ["no-bmc"], ask: ["wake-only"] },
     isCertain: true,
     exists: ({ facts }) => !facts.mains && facts.bmc?.kind !== "redfish",
   },
@@ -100,6 +96,7 @@ const obstacles: readonly Obstacle[] = [
     explains: { ask: ["drill-lapsed", "firmware"] },
     exists: (box, site) => runsOn(box, site).some((run) => ["drill", "firmware-update"].includes(run.function) && !run.ok),
   },
+  { what: "its BMC's firmware has changed", explains: { ask: ["drill-lapsed"] }, exists: hasOtherBmcFirmware },
   {
     what: "its BMC has reported a false Off",
     explains: { blocked: ["bmc-disproved"] },
@@ -127,7 +124,7 @@ const obstacles: readonly Obstacle[] = [
   },
   { what: "a restart budget is used up", explains: { blocked: ["budget"] }, exists: hasSpentBudget },
   { what: "other machines have failed together", explains: { blocked: ["storm", "burst"] }, stopsEviction: true, exists: hasMassFailure },
-  { what: "a machine failed while another was cut", explains: { blocked: ["freeze"] }, exists: mayHaveCutAnother },
+  { what: "a run has frozen the site", explains: { blocked: ["freeze"] }, exists: (_, { observed }) => observed.isFrozenByRun === true },
   {
     what: "it has failed three times in a day",
     explains: {},

@@ -4,7 +4,7 @@ import { LightsoutError } from "../../util/errors.ts";
 import { type StepSignal, sleepOnClock } from "../../util/time-limits.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { ActLimits } from "./limits.ts";
+import { type ActLimits, warnAtBackstop } from "./limits.ts";
 import { whileSlow, withSlot } from "./slots.ts";
 
 /** How long work may continue after its run was asked to finish. This is enough for a write that is in flight. */
@@ -102,7 +102,10 @@ export async function withinTime<Result>(
   };
   leftBehind?.addEventListener("abort", () => giveUp(leftBehind.reason));
   context.runtime.clock.sleep(ms, timer.signal).then(
-    () => giveUp(stepTimeout(ms)),
+    () => {
+      warnAtBackstop(context, ms);
+      giveUp(stepTimeout(ms));
+    },
     () => undefined,
   );
   try {

@@ -2,6 +2,7 @@
 // one. So built-in steps have only a backstop, and work that must be quick uses `withTimeout` inside its step.
 import type { Act, FunctionSpec, Step } from "../../runs/function.ts";
 import { type Duration, milliseconds, minuteMs } from "../../util/duration.ts";
+import type { RunContext } from "../context.ts";
 
 /** Ends work that hangs although each of its calls has a limit. */
 export const backstop: Duration = "5m";
@@ -11,6 +12,12 @@ const longestPreparationMs = 3 * minuteMs;
 
 /** The time limit of work whose step sets none. A site's function gets `siteMs`. */
 export const defaultLimitMs = ({ hasBackstop }: FunctionSpec, siteMs: number): number => (hasBackstop ? milliseconds(backstop) : siteMs);
+
+/** Call this when work has used up its limit. A probe is repeated silently, so only the log shows that one has hung. */
+export function warnAtBackstop({ name: { run }, runtime, spec }: RunContext, limitMs: number): void {
+  if (!spec.hasBackstop || limitMs !== milliseconds(backstop)) return;
+  runtime.log.note("warn", `run ${run}: a step of ${spec.id} had no result in ${backstop}, and was aborted`, { run, limit: "backstop" });
+}
 
 export interface ActLimits {
   readonly observeMs: number;

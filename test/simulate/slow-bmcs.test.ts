@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { lasting } from "./exception-histories.ts";
+import { happening } from "./kept.ts";
+import { wholeHistoryOf } from "./seeds.ts";
+import { simulate } from "./simulation.ts";
+import { firstWithSlowBmcs, noBackstopIsReached } from "./slow-bmcs.ts";
+
+const siteWith = (traits) => ({ machines: 6, timing: true, bmcs: { "worker-1": traits } });
+
+test("only the seeds of the newest range have slow, lossy and dark BMCs", () => {
+  const tenFrom = (seed) => JSON.stringify(Array.from({ length: 10 }, (_, index) => wholeHistoryOf(seed + index, 0.5)));
+  const [older, newest] = [tenFrom(firstWithSlowBmcs - 10), tenFrom(firstWithSlowBmcs)];
+  for (const trait of ['"requestMs":6000', '"misses":0.1', "loses power with its BMC"])
+    expect([older.includes(trait), newest.includes(trait)], trait).toEqual([false, true]);
+});
+
+test("a machine that has lost power with its BMC is reported, and serves without a power cycle once the power is back", async () => {
+  const happenings = [happening(120, "loses power with its BMC", "worker-1", 2400)];
+  const history = lasting(45, happenings, { ...siteWith({ requestMs: 2500 }), predictions: true });
+  const { acts, story, violations } = await simulate(history);
+  expect({ acts, violations }, story.join("\n")).toEqual({ acts: 0, violations: [] });
+});
+
+test("the judge finds a built-in probe that hangs until its backstop", async () => {
+  const handler = ({ step }) => step.until("probe", () => new Promise(() => undefined), { every: "5s", within: "1h" });
+  const functions = (all) => all.map((spec) => (spec.id === "node-lost" ? { ...spec, handler } : spec));
+  const history = lasting(10, [happening(120, "hangs", "worker-1")], { machines: 6 });
+  const { violations } = await simulate(history, { only: noBackstopIsReached, sabotage: { functions }, settles: false });
+  expect(violations).toMatchObject([{ what: expect.stringContaining("a step of node-lost had no result in 5m") }]);
+});
