@@ -45,7 +45,7 @@ export function openCluster(
     nodeOf: (machine) => inventory.machine(machine).node,
     machineOf: (node) => inventory.byNode(node)?.name,
     clock: systemClock,
-    drainClock: clock,
+    runtimeClock: clock,
     onProblem: (error) => log.note("warn", `cluster: ${explain(error)}`),
   });
   return {

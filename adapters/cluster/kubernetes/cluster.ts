@@ -40,14 +40,17 @@ export interface KubernetesOptions {
   /** The inventory machine of a Node; `undefined` for Nodes that are not in the inventory. */
   readonly machineOf: (node: string) => string | undefined;
   readonly clock: Clock;
-  /** The clock of a drain's deadline, if the step around it has another one than `clock`, as in the lab. */
-  readonly drainClock?: Clock;
+  /**
+   * The runtime's clock, if it differs from `clock`, as in the lab. It times the waits that runs and controllers measure: drains, and the
+   * gathering of changes. Waits for the network stay on `clock`.
+   */
+  readonly runtimeClock?: Clock;
   readonly timeouts?: KubernetesTimeouts;
   /** Called with the error when the watch loses the API, an Event cannot be written, or a listener of `watch` throws. For the log. */
   readonly onProblem?: (error: unknown) => void;
 }
 
-/** All in milliseconds of `clock`. */
+/** In milliseconds: `debounce` and `drainEvery` of `runtimeClock`, and the others of `clock`. */
 interface KubernetesTimeouts {
   /** One request with its response. @default 10000 */
   readonly request?: number;
@@ -81,7 +84,7 @@ export interface KubernetesCluster extends Cluster {
 
 /** The cluster over the Kubernetes API. Throws `LO_CONFIG` when the kubeconfig cannot be used; connects at the first call. */
 export function createKubernetesCluster(options: KubernetesOptions): KubernetesCluster {
-  const { kubeconfig, site, nodeOf, machineOf, clock, timeouts = {}, onProblem = () => undefined } = options;
+  const { kubeconfig, site, nodeOf, machineOf, clock, runtimeClock = clock, timeouts = {}, onProblem = () => undefined } = options;
   const { request = 10_000, nodeIdle = 90_000, leaseIdle = 30_000, maxBackoff = 15_000, debounce = 100, drainEvery = 5000 } = timeouts;
   const client = createKubeClient({ kubeconfig, clock, timeoutMs: request });
   const access: NodeAccess = { client, site, nodeOf };
@@ -97,7 +100,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       });
 
   return {
-    scheduling: createScheduling(access, { clock, idleMs: nodeIdle, maxBackoffMs: maxBackoff, onProblem }, stops),
+    scheduling: createScheduling(access, { clock, runtimeClock, idleMs: nodeIdle, maxBackoffMs: maxBackoff, onProblem }, stops),
     checks: { evaluate: (machine, check, signal) => evaluate(access, machine, check, signal), ...createJobs(access) },
     async node(machine, signal) {
       const read = await readNode(access, machine, "read node", signal);
@@ -117,8 +120,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     },
     cordon: (machine, by, signal) => cordon(access, machine, by, signal),
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
-    drain: (machine, asked, signal) =>
-      drain(access, machine, { ...asked, clock: options.drainClock ?? clock, everyMs: drainEvery, signal }),
+    drain: (machine, asked, signal) => drain(access, machine, { ...asked, clock: runtimeClock, everyMs: drainEvery, signal }),
     previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
@@ -149,6 +151,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       const stopPicture = startPicture({
         client,
         clock,
+        runtimeClock,
         machineOf,
         onChange(picture) {
           seen = picture;

@@ -8,6 +8,8 @@ import { follow } from "./watch.ts";
 export interface PictureOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
+  /** Changes are gathered on this clock, because the runtime measures a lease's age from the report of its renewal. */
+  readonly runtimeClock: Clock;
   readonly machineOf: (node: string) => string | undefined;
   readonly onChange: (picture: Picture) => void;
   /** The API was lost, or `onChange` threw. */
@@ -30,7 +32,7 @@ const leasesMs = 1000;
  * afterwards.
  */
 export function startPicture(options: PictureOptions): () => Promise<void> {
-  const { client, clock, machineOf, onChange, onProblem, debounceMs, maxBackoffMs } = options;
+  const { client, clock, runtimeClock, machineOf, onChange, onProblem, debounceMs, maxBackoffMs } = options;
   const stopped = new AbortController();
   /** Only views are kept: a Node from the API takes many times as much memory. */
   const nodes = new Map<string, NodeView>();
@@ -54,10 +56,10 @@ export function startPicture(options: PictureOptions): () => Promise<void> {
     }
   };
   const reportWithin = (ms: number) => {
-    const at = clock.mono() + ms;
+    const at = runtimeClock.mono() + ms;
     if (at >= due) return;
     due = at;
-    void clock.sleep(ms, stopped.signal).then(
+    void runtimeClock.sleep(ms, stopped.signal).then(
       () => {
         // An earlier report has already included this change.
         if (due !== at) return;

@@ -9,6 +9,8 @@ import type { Row, Table } from "./table.ts";
 /** The times are those of `follow`. */
 export interface WatchOptions {
   readonly clock: Clock;
+  /** Changes are gathered on this clock. */
+  readonly runtimeClock: Clock;
   readonly idleMs: number;
   readonly maxBackoffMs: number;
   readonly onProblem: (error: unknown) => void;
@@ -27,7 +29,7 @@ const listMs = 300_000;
 
 /** Follows all collections of a `LoadIndex`. The load is unknown while one of them cannot be read, unless it is only withheld. */
 export function watchLoad(client: KubeClient, options: WatchOptions, onChange: () => void): LoadWatch {
-  const { clock, onProblem } = options;
+  const { runtimeClock, onProblem } = options;
   const index = createLoadIndex();
   const tables = Object.values(index.tables);
   const unread = new Set(tables);
@@ -44,7 +46,7 @@ export function watchLoad(client: KubeClient, options: WatchOptions, onChange: (
     if (due) return;
     due = true;
     try {
-      await clock.sleep(debounceMs, stopped.signal);
+      await runtimeClock.sleep(debounceMs, stopped.signal);
       due = false;
       report();
     } catch (error) {

@@ -12,6 +12,8 @@ export async function createRack(
     machines?: number;
     gpus?: number;
     speed?: number;
+    /** The adapter's clock for waits on the network, if it differs from the cluster's and the runtime's. */
+    networkClock?: KubernetesOptions["clock"];
     timeouts?: KubernetesOptions["timeouts"];
     kubeconfig?: (text: string) => string;
     /** Logs in as an administrator instead of the account of `deploy/kubernetes`. */
@@ -30,7 +32,8 @@ export async function createRack(
     site: "lab",
     nodeOf: (machine) => machine.replace("m", "w"),
     machineOf: (node) => (/^w\d+$/.test(node) ? node.replace("w", "m") : undefined),
-    clock,
+    clock: options.networkClock ?? clock,
+    runtimeClock: clock,
     // At 100 times the speed, 10 s would be 100 ms of a busy test machine.
     timeouts: { request: 5000 * speed, drainEvery: 1000, ...timeouts },
     onProblem: (error) => problems.push(error),

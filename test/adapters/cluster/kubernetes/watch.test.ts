@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Picture } from "#adapters/cluster/port.ts";
+import { scaledClock } from "#events";
 import { createRack, until } from "./rack.ts";
 
 const rejections: unknown[] = [];
@@ -46,6 +47,14 @@ test("combines changes in quick succession into one report", async () => {
   // Leases are renewed in between, and make pictures of their own.
   const marks = new Set(pictures.map(({ nodes }) => nodes.find(({ name }) => name === "w1")?.hold?.reason));
   expect(marks.size).toBeLessThan(5);
+});
+
+test("gathers changes on the runtime's clock: they are reported while the network's clock almost stands still", async () => {
+  const { last, sees, api } = await watched({ networkClock: scaledClock(0.001), timeouts: { request: 10_000 } });
+  const renewed = last()?.nodes[0]?.leaseRenewed;
+  await until(() => expect(last()?.nodes[0]?.leaseRenewed).not.toBe(renewed));
+  api.annotate("w1", "lightsout.dev/hold", "changed");
+  await sees("changed");
 });
 
 describe("survives", () => {
