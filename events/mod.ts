@@ -193,7 +193,7 @@ export {
 export { summaryWithJournal } from "./runs/summary-with-journal.ts";
 export { acceptableProblems, type DescribeFaults, type Fault, readAccepted } from "./runtime/acceptances.ts";
 export { Approved } from "./runtime/approved.ts";
-export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
+export { type BaseContext, createSlots, type RunName, type RuntimeContext, type RuntimeLog } from "./runtime/context.ts";
 export { createControl } from "./runtime/control.ts";
 export {
   type Controller,

@@ -14,7 +14,7 @@ export {
   steadyClock,
   type TestRun,
   type TestRunOptions,
-} from "../../events/testing/mod.ts";
+} from "#events/testing/mod.ts";
 export type { Written } from "./boot.ts";
 export type { FakeConfigs } from "./configs.ts";
 export type { FakeEtcd, FakeMember } from "./etcd.ts";

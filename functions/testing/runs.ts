@@ -1,5 +1,5 @@
 import type { FunctionSpec } from "#events";
-import * as core from "../../events/testing/mod.ts";
+import * as core from "#events/testing/mod.ts";
 import machineReboot from "../power/machine-reboot.ts";
 import powerCycle from "../power/power-cycle.ts";
 import powerOff from "../power/power-off.ts";

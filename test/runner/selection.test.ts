@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { root } from "#test/docs/pages.ts";
-import { budgetSeconds, essentialFiles, findTestFiles, select } from "./selection.ts";
+import { budgetSeconds, essentialFiles, findTestFiles, layersFile, select } from "./selection.ts";
 import { checkTotal, loadSeconds, readTimes } from "./times.ts";
 
 test("fast, slow and peers together select every part of every file once", () => {
@@ -43,6 +43,10 @@ test("thousands of files that take no time cannot exceed the budget, because eac
   expect(length).toBeGreaterThanOrEqual(fitting - 1);
 });
 
+test("the layers are checked even if the budget is spent", () => {
+  expect(fastOf({ tiny: 0, [layersFile]: 2 * budgetSeconds })).toEqual([layersFile]);
+});
+
 test("an essential file uses up the budget first, and a new file runs even then", () => {
   const { recovery } = essentialFiles;
   expect(fastOf({ tiny: 0, [recovery]: 2 * budgetSeconds, new: undefined })).toEqual([recovery, "new"]);
@@ -51,7 +55,7 @@ test("an essential file uses up the budget first, and a new file runs even then"
 test("npm test runs a whole recovery, upgrade, wake and site function", () => {
   const selected = select(findTestFiles(fileURLToPath(root)), "fast", readTimes()).map(({ file }) => file);
   expect(Object.keys(essentialFiles)).toEqual(["recovery", "hang with each power method", "upgrade", "wake", "site function"]);
-  for (const file of Object.values(essentialFiles)) expect(selected).toContain(file);
+  for (const file of [...Object.values(essentialFiles), layersFile]) expect(selected).toContain(file);
 });
 
 test("the times of both parts may add up to 13,000 s, and above that the slowest files are listed", () => {

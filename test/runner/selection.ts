@@ -16,6 +16,9 @@ export const essentialFiles = {
   "site function": "test/e2e/functions.test.ts",
 };
 
+/** This file is a part of the lint, so `npm test` always runs it too. */
+export const layersFile = "test/runner/layers.test.ts";
+
 export interface TestFile {
   /** The path from the root of the checkout. */
   readonly file: string;
@@ -46,7 +49,7 @@ export function findTestFiles(root: string): TestFile[] {
 
 /** The essential files and those without a recorded time, and then the fastest of the others until the budget is spent. */
 function fillBudget(files: readonly TestFile[], { withoutPeers }: Times): Set<string> {
-  const essential = new Set(Object.values(essentialFiles));
+  const essential = new Set([...Object.values(essentialFiles), layersFile]);
   const isRequired = (file: string): boolean => essential.has(file) || withoutPeers[file] === undefined;
   const costOf = (file: string): number => loadSeconds + (withoutPeers[file] ?? 0);
   const candidates = files.filter(({ parts }) => parts.includes("withoutPeers")).map(({ file }) => file);

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { basename } from "node:path";
-import { createSecrets, cut, DeviceError, type Effect, harmless, type Permit } from "#events";
-import { createSlots } from "#events/runtime/context.ts";
+import { createSecrets, createSlots, cut, DeviceError, type Effect, harmless, type Permit } from "#events";
 import { Secret } from "../../../values.ts";
 import type { PowerStatus } from "../../port.ts";
 import type { OutletDriver, Relay, RelayOptions } from "../driver.ts";
