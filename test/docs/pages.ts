@@ -5,7 +5,7 @@ export const root = new URL("../../", import.meta.url);
 export const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 export const files = (...patterns: string[]) => globSync(patterns, { cwd: fileURLToPath(root) }).toSorted();
 
-export const pages = files("*.md", "docs/**/*.md");
+export const pages = files("*.md", "docs/**/*.md", "functions/README.md");
 
 /** The shell blocks below one `##` heading of a page. */
 export function shellBlocks(page: string, heading: string): string[] {

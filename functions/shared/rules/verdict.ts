@@ -8,7 +8,7 @@ export type AnswerOrQuestion = Omit<Verdict, "guard">;
 export type Answer = Omit<AnswerOrQuestion, "says"> & { readonly says: Exclude<Verdict["says"], "ask"> };
 
 /**
- * A guard whose objections have a class in readiness/rules/reasons.ts. A guard that can ask for approval must declare whether its approval
+ * A guard whose objections have a class in readiness-reasons.ts. A guard that can ask for approval must declare whether its approval
  * requests are withdrawn when their reason ends. Choose `false` if the passing of time alone would otherwise let the action proceed without
  * approval.
  */

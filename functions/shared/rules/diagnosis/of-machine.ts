@@ -6,7 +6,7 @@ import { flapsWithoutRestarts, repeated } from "./history.ts";
 import { hands, ofTimes, type Rule, reboot, restart, talosctl } from "./rule.ts";
 import { answers, conditionOf, diskConditions, isFlapping, isLongDown, isReady, longOutageMs, reports, says, serviceOf } from "./signs.ts";
 
-// The rules for causes in a machine's hardware, identity and Talos. Their order is set by `causes` in diagnosis-causes.ts.
+// The rules for causes in a machine's hardware, identity and Talos. Their order is set by `causes` in causes.ts.
 
 export const renamed: Rule = (symptoms) => {
   const { machine, record } = symptoms;

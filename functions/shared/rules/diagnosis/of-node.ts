@@ -5,7 +5,7 @@ import { losesLink } from "./history.ts";
 import { hands, ofTimes, podsOf, type Rule, type RuleMatch, reboot, restart } from "./rule.ts";
 import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./signs.ts";
 
-// The rules for causes that a machine's Node and kubelet show. Their order is set by `causes` in diagnosis-causes.ts.
+// The rules for causes that a machine's Node and kubelet show. Their order is set by `causes` in causes.ts.
 
 /** A rule for a condition of the Node. */
 const ifCondition =

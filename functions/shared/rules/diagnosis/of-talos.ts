@@ -6,7 +6,7 @@ import { type ConfigChange, isRetryingBoot, type Symptoms } from "./facts.ts";
 import { hands, type Rule, reboot, talosctl } from "./rule.ts";
 import { isReady, reports, serviceOf } from "./signs.ts";
 
-// The rules for causes that only Talos shows. Their order is set by `causes` in diagnosis-causes.ts.
+// The rules for causes that only Talos shows. Their order is set by `causes` in causes.ts.
 
 function ofChange(change: ConfigChange | undefined, symptoms: Symptoms): Clue {
   if (!change) return noted("history", "Lightsout has no record of a configuration change", symptoms);
