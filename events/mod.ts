@@ -103,7 +103,15 @@ export {
   wattsKey,
 } from "./observed/power.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./observed/power-failure.ts";
-export { type Life, type LifeMark, mayBeBooting, startTexts } from "./observed/start-signs.ts";
+export {
+  type GapFinding,
+  hasStartedAfterLongSilence,
+  type Life,
+  type LifeMark,
+  mayBeBooting,
+  possibleBoot,
+  startTexts,
+} from "./observed/start-signs.ts";
 export { type Action, applyManifest, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./problems/command.ts";
 export { kindOfEntry, offersCommand } from "./problems/entry.ts";
 export { findProblemHelp, helpLines, type ProblemHelp } from "./problems/help/mod.ts";
@@ -356,5 +364,5 @@ export { cut, harmless, harmlessJson } from "./util/text/sanitize.ts";
 export { shellWord } from "./util/text/shell-word.ts";
 export { abridged, counted, listed, plural } from "./util/text/words.ts";
 export { raceAbort, withDeadline, withinOr, withTimeout } from "./util/time-limits.ts";
-export { type Dated, momentOf } from "./util/uptime.ts";
+export { type Dated, elapsedBetween, momentOf } from "./util/uptime.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./util/versions.ts";

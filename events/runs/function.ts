@@ -161,6 +161,8 @@ export interface ActIntent {
   readonly observed: Observation;
   /** The action is only planned, so the desired power state that its event sets is not in the ledger yet. */
   readonly planned?: boolean;
+  /** The run will reach this action later, and asks now only whether it would be refused. */
+  readonly isLater?: boolean;
 }
 
 /**

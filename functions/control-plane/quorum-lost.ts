@@ -2,7 +2,7 @@ import { controlPlaneLost, isDecidedByPerson, quorumLost, type Step, TerminalErr
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewQuorumLost } from "../shared/previews/fleet.ts";
-import { whyBooting } from "../shared/probes/life.ts";
+import { whyBooting } from "../shared/probes/judged-loss.ts";
 import { askQuorum } from "../shared/probes/quorum.ts";
 import { blackoutReason } from "../shared/rules/blackout.ts";
 import { childStepOf, type QuorumPlan, quorumApproval, quorumQuestion, whyNeedless } from "../shared/rules/quorum-loss.ts";

@@ -3,18 +3,17 @@ import {
   type EventStore,
   type Incident,
   ignoreDeviceFailure,
+  journalSubject,
   needlessCode,
-  type Runs,
   readJournal,
   switchesOff,
 } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isOnTrial } from "../shared/fleet/trials.ts";
-import { noteLife, noteLifeWithoutApi, whyBooting } from "../shared/probes/life.ts";
-import { confirmLost, findingOfNode, type LossEvidence } from "../shared/probes/lost.ts";
+import { judgeLastReading, readLoss, readLossWithoutApi, whyBooting } from "../shared/probes/judged-loss.ts";
 import { isOrderedRecovery, recovers, restoresQuorum } from "../shared/rules/acts.ts";
 import { lastFinding } from "../shared/rules/journals.ts";
-import { isStale } from "../shared/rules/recovery/evidence.ts";
+import type { Grace, LossVerdict } from "../shared/rules/recovery/loss.ts";
 import { type Answer, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 /**
@@ -29,20 +28,19 @@ const endedBy = (loss: Incident | undefined, intent: Pick<ActIntent, "event" | "
 const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
   observed.is === "done" && inventory.machine(machine).mains !== undefined;
 
-/** The result of a probe is reused for this long. It is then no older than the guard verdicts with which any action is sent. */
-const freshMs = 5000;
+/** Whether the action would really power the machine off. */
+const isCut = ({ observed, verb }: ActIntent): boolean => switchesOff(verb) && observed.is !== "done";
 
-/**
- * Returns a function that gives the evidence with which a run has just found its machine unresponsive. Probing again would take seconds.
- */
-export const createJustFound =
-  (runs: Runs, store: EventStore, now: () => number) =>
-  async ({ machine, run }: ActIntent): Promise<LossEvidence | undefined> => {
-    const summary = await runs.get(run, machine);
-    const last = summary && lastFinding((await readJournal(store, summary.subject)).entries);
-    const found = last && Math.abs(now() - last.at) <= freshMs ? (last.result as LossEvidence | undefined) : undefined;
-    return found?.is === "lost" ? found : undefined;
-  };
+/** The grace period that evidence has ended early for this run. It applies again if the evidence lapses before the power-off. */
+async function shortenedGrace(intent: ActIntent, store: EventStore): Promise<Grace | undefined> {
+  if (!leadsToCut(intent) || !isCut(intent) || intent.planned) return undefined;
+  const { entries } = await readJournal(store, journalSubject(intent.function.id, intent.run));
+  return (lastFinding(entries)?.result as { readonly grace?: Grace } | undefined)?.grace;
+}
+
+/** A forced power-off through the BMC also waits until the BMC responds, unless the outlets show that the machine is off. */
+const mustWait = ({ is }: LossVerdict, intent: ActIntent, ports: Pick<Ports, "inventory">): boolean =>
+  is === "wait" || is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports));
 
 /**
  * Whether the action is the cordon or the first power-off of a recovery that no operator requested. These actions wait while the machine
@@ -59,37 +57,38 @@ const gateMs = 700;
 /**
  * Fences only a machine that is still unresponsive, and that Lightsout itself saw healthy and then failing. The recovery is refused if the
  * Node is Ready again, and waits if the machine shows a sign of life or has no open incident. Asks for approval if the machine failed while
- * Lightsout was not watching. A machine that starts again gets a new grace period, also while the Kubernetes API is down, and any
+ * Lightsout was not watching, or was started after a long silence of its BMC.
+ * A machine that starts again gets a new grace period, also while the Kubernetes API is down, and any
  * approval request for its power cycle is withdrawn. The fifth start in a row no longer delays the recovery.
  */
 export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
-  justFound: (intent: ActIntent) => Promise<LossEvidence | undefined>,
+  store: EventStore,
 ): BuiltinGuard {
-  const unlessBooting = async (intent: ActIntent): Promise<Answer | undefined> => {
-    const why = leadsToCut(intent) ? await whyBooting(intent.machine, ports) : undefined;
-    return why === undefined ? undefined : wait(why);
+  const judge = async (intent: ActIntent, seenToGo: boolean, isFresh: boolean, signal?: AbortSignal): Promise<LossVerdict> => {
+    const ignoresStarts = !leadsToCut(intent);
+    const question = { seenToGo, isFresh, signal, ignoresStarts, isReadOnly: ignoresStarts || intent.planned };
+    if (restoresQuorum(intent)) return (await readLossWithoutApi(intent.machine, question, ports)).verdict;
+    return await readLoss(intent.machine, { ...question, grace: await shortenedGrace(intent, store) }, ports);
   };
-  const notBooting = allow("nothing shows that it is booting");
+  const unlessBooting = async (intent: ActIntent): Promise<Answer> => {
+    const why = leadsToCut(intent) ? await whyBooting(intent.machine, ports) : undefined;
+    return why === undefined ? allow("nothing shows that it is booting") : wait(why);
+  };
   return {
     name: "lost",
     withdrawsQuestions: true,
     interrupts(intent) {
       if (!leadsToCut(intent)) return undefined;
-      const { machine } = intent;
-      return async (signal) => {
-        if (restoresQuorum(intent)) await noteLifeWithoutApi(machine, ports, signal);
-        else await noteLife(machine, await confirmLost(machine, ports, signal, true), ports, signal);
-        return (await whyBooting(machine, ports)) !== undefined;
-      };
+      return async (signal) => ["wait", "alive"].includes((await judge(intent, true, false, signal)).is);
     },
     async check(intent) {
-      const recordsLife = leadsToCut(intent) && !intent.planned;
-      // Without the API, the guard `quorum-loss` judges whether the machine is lost.
+      if (intent.isLater) return allow("the run's first action is refused for the same reasons");
+      // Without the API, the guard `quorum-loss` judges from the same reading whether the machine is lost.
       if (restoresQuorum(intent)) {
-        if (recordsLife) await noteLifeWithoutApi(intent.machine, ports);
-        return (await unlessBooting(intent)) ?? notBooting;
+        if (leadsToCut(intent) && !intent.planned) await judge(intent, true, true);
+        return await unlessBooting(intent);
       }
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this action does not require an unresponsive machine");
@@ -97,23 +96,16 @@ export function lostGuard(
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
-      // Probe again before a power-off that would really be sent, unless it is the run's first action.
-      const known = intent.first || intent.observed.is === "done" ? await justFound(intent) : undefined;
-      const node = known && (await ports.cluster.node(intent.machine));
-      const reported = known && !(open && isStale(node, loss)) ? findingOfNode(node, open) : undefined;
-      const found = reported ?? known ?? (await confirmLost(intent.machine, ports, undefined, open));
-      if (recordsLife && !known) await noteLife(intent.machine, found, ports);
+      const found = await judge(intent, open, isCut(intent));
       const { is, why } = found;
       if (is === "returned") return { ...refuse(`${why}: there is nothing to recover`), ...(!intent.hasCut && { code: needlessCode }) };
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
-      // A forced power-off through the BMC waits until the BMC responds, unless the outlets show that the machine is off.
-      if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
-      const booting = await unlessBooting(intent);
-      if (booting) return booting;
+      if (found.is === "wait" || mustWait(found, intent, ports)) return wait(why);
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
       if (isOrderedRecovery(intent)) return allow(why);
-      if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
+      const doubts = open ? [loss.doubt, found.doubt].filter((doubt) => doubt !== undefined) : [];
+      if (doubts.length > 0) return { ...ask(`${why}, but ${doubts.join(", and ")}. Recover it?`), about: doubts };
       if (open) return allow(why);
       return wait(`${why}, but Lightsout has not detected the failure itself yet. It fences only machines that it has seen healthy`);
     },
@@ -121,8 +113,11 @@ export function lostGuard(
     async atGate(intent) {
       const { machine, verb } = intent;
       if (!recovers(intent) || !switchesOff(verb)) return allow("this action does not require an unresponsive machine");
-      const booting = await unlessBooting(intent);
-      if (booting || restoresQuorum(intent)) return booting ?? notBooting;
+      if (restoresQuorum(intent)) return await unlessBooting(intent);
+      if (leadsToCut(intent)) {
+        const found = await judgeLastReading(machine, await shortenedGrace(intent, store), ports);
+        if (!found || mustWait(found, intent, ports)) return wait(found?.why ?? "it must be read again");
+      }
       const ended = endedBy(await incident(machine), intent);
       if (ended !== undefined) return wait(ended);
       const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);

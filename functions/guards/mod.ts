@@ -20,7 +20,7 @@ import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
-import { createJustFound, lostGuard } from "./lost.ts";
+import { lostGuard } from "./lost.ts";
 import { mainsGuard } from "./mains.ts";
 import { maintenanceGuard } from "./maintenance.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
@@ -111,7 +111,7 @@ export function createGuards(
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
-    lostGuard(ports, incident, createJustFound(runs, runtime.store, now)),
+    lostGuard(ports, incident, runtime.store),
     // This guard comes after `lost`, because it reuses that guard's reading of the BMC.
     firmwareGuard(ports, runtime),
     fenceGuard(ports, runtime, node),

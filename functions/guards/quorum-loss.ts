@@ -1,6 +1,5 @@
 import {
   type ActIntent,
-  answerOrReason,
   createSlot,
   cutsPower,
   type GuardSources,
@@ -16,6 +15,7 @@ import {
 import type { Ports } from "../shared/define/define.ts";
 import { isOnTrial } from "../shared/fleet/trials.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
+import { readLossWithoutApi } from "../shared/probes/judged-loss.ts";
 import { bootTimeout } from "../shared/probes/lost.ts";
 import { askMember, askQuorum, askWorkers, type WorkersSeen } from "../shared/probes/quorum.ts";
 import { blackoutRecord, isDownInBlackout } from "../shared/records/blackout.ts";
@@ -23,7 +23,7 @@ import { type ApiOutage, apiOutageRecord, lastNodeRecord } from "../shared/recor
 import { restoresQuorum } from "../shared/rules/acts.ts";
 import { blackoutReason, mayBeConfirmed } from "../shared/rules/blackout.ts";
 import { memberWitness, offDoubt, type QuorumSeen, whyNeedless } from "../shared/rules/quorum-loss.ts";
-import { hindranceOfActivity, withoutAddress } from "../shared/rules/recovery/preconditions.ts";
+import { withoutAddress } from "../shared/rules/recovery/preconditions.ts";
 import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
@@ -78,7 +78,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
   const readRestarts = async ({ run }: ActIntent): Promise<Restart[]> =>
     (await Promise.all(controlPlanesOf(ports).map((name) => lastRestart(name, run)))).filter((one) => one !== undefined);
 
-  /** Finds a reason against the power cycle in the stored records or in the BMC's activity. */
+  /** Finds a reason against the power cycle in the stored records. */
   const objection = async (machine: string, own: Restart | undefined): Promise<Answer | undefined> => {
     if (own) return refuse(`run ${own.run} has already switched its power, and it has not served since. Check its console`);
     const incident = await incidents.of(machine);
@@ -86,17 +86,17 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
     if (await isDownInBlackout(store, machine, clock.now())) return wait(blackoutReason);
     if (isOnTrial(await ports.restrictions.trials.of(machine), clock.now()))
       return wait("a configuration is on trial, and the machine may return when Talos reverts it");
-    const hindrance = hindranceOfActivity(await answerOrReason(() => ports.power.of(machine).activity()));
-    return hindrance && wait(hindrance.why);
+    return undefined;
   };
 
   const judge = async (intent: ActIntent): Promise<AnswerOrQuestion> => {
     const { machine } = intent;
     const [outage, node, all] = await Promise.all([apiOutageRecord.get(store), lastNodeRecord.get(store, machine), readRestarts(intent)]);
     const own = all.find((restart) => restart.machine === machine);
-    const objected = await objection(machine, own);
-    if (objected?.says === "refuse") return objected;
-    const isOff = !objected && (await ports.power.of(machine).state()).state === "off";
+    const stored = await objection(machine, own);
+    if (stored?.says === "refuse") return stored;
+    const { isOff, verdict } = stored ? {} : await readLossWithoutApi(machine, { isReadOnly: true }, ports);
+    const objected = verdict && verdict.is !== "lost" ? wait(verdict.why) : stored;
     // Read etcd and the worker nodes last, so that a slow BMC cannot make these readings stale.
     const mayNeedWorkers = !objected && !Object.values(outage?.members ?? {}).some(({ is }) => is === "answering");
     const [seen, workers] = await Promise.all([askQuorum(ports, clock), mayNeedWorkers ? askWorkers(ports, clock) : noWorkers]);
@@ -126,6 +126,7 @@ export function quorumLossGuard(ports: Ports, { runs, runtime }: GuardSources): 
       doubts[`after ${other}`] = `${other} was power-cycled, and still does not respond`;
     if (marks.length > 0) doubts[marks.map(({ kind }) => kind).join()] = maintenance;
     if (isOff) doubts[offDoubt] = `${machine} is off and would be powered on, but somebody may be working on it`;
+    if (verdict?.is === "lost" && verdict.doubt !== undefined) doubts.started = `${machine} is silent, but ${verdict.doubt}`;
     if (member.refusesConnections) doubts.refuses = `${machine} refuses connections, so its kernel may still run`;
     if (!node || state.wasUnwatched) doubts.unwatched = `Lightsout was not watching when ${machine} went down`;
     if (witness === undefined && !isOff) doubts.unconfirmed = whyUnconfirmed(hasMember ? noWorkers : workers);

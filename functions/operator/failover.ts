@@ -4,6 +4,7 @@ import { cutAfterMs } from "../recovery/controllers/suspicion.ts";
 import { readFirmware } from "../shared/fleet/boots.ts";
 import type { MachineFacts } from "../shared/fleet/status.ts";
 import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../shared/rules/recovery/evidence.ts";
+import { predictHang } from "../shared/rules/recovery/prediction.ts";
 import { lacksMeter } from "../shared/rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
@@ -11,6 +12,8 @@ import type { FleetSources } from "./fleet-view.ts";
 const unknownMs = 50_000;
 /** The time that fencing takes in addition to `offFor`: the probes before each action, the BMC's latency, and the removal of the pods. */
 const fenceMs = 15_000;
+/** How many requests the BMC gets between the verdict and the removal of the pods. Counted for Redfish, which needs the most. */
+const fenceRequests = { hung: 32, off: 24 };
 const shorterPatience = "set a shorter grace period (patience), at the risk of forcing the machine off during a restart";
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
@@ -23,13 +26,18 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
   // Probing of the BMC begins only when the Node's lease is late. If that takes longer than `maxGapMs`, a restart could go unnoticed.
   const hasSlowLease = lateMs(node) > maxGapMs;
-  const calibration = isUnreadable || hasSlowLease || power?.disproved ? undefined : valid;
+  const usable = isUnreadable || hasSlowLease || power?.disproved ? undefined : valid;
   const isLearned = await ports.inventory.learnPatience?.(name);
   const patienceMs = milliseconds(ports.inventory.patience(name));
-  const waitMs = calibration ? Math.min(patienceMs, await cutAfterMs(name, calibration, ports)) : patienceMs;
-  const after = (ms: number): number => Math.ceil((ms + milliseconds(offFor) + fenceMs) / 1000) * 1000;
-  const hungMs = after(Math.max(unknownMs, waitMs));
-  const offMs = bmcProves && !record.isDisproved && !power?.disproved ? after(Math.min(unknownMs, lateMs(node))) : undefined;
+  const { requestMs = 0 } = (await runtime.settings.drill(name)) ?? {};
+  const early = usable && { kind: usable.signal, cutAfterMs: await cutAfterMs(name, usable, ports) };
+  const { waitMs, losesSignal } = predictHang({ early, graceMs: patienceMs, lateMs: lateMs(node), requestMs });
+  const calibration = losesSignal ? undefined : usable;
+  const after = (ms: number, requests: number): number =>
+    Math.ceil((ms + milliseconds(offFor) + fenceMs + requests * requestMs) / 1000) * 1000;
+  const hungMs = after(Math.max(unknownMs, waitMs), fenceRequests.hung);
+  const isOffTrusted = bmcProves && !record.isDisproved && !power?.disproved;
+  const offMs = isOffTrusted ? after(Math.min(unknownMs, lateMs(node)), fenceRequests.off) : undefined;
   const times = [
     `about ${humanDuration(hungMs)} after a hang${calibration && cutRestarting ? " or a crash with a restart" : ""}`,
     ...(offMs === undefined ? [] : [`${humanDuration(offMs)} after its BMC reads Off`]),
@@ -39,6 +47,7 @@ export async function failoverOf({ machine, node, power }: MachineFacts, { ports
     bmcProves && !valid && calibrationAdvice(name, record),
     valid && power?.disproved && `its BMC has reported Off while it ran: lightsout drill ${name}`,
     hasSlowLease && "its kubelet renews its lease too rarely for an early cut: set nodeLeaseDurationSeconds to the default of 40",
+    losesSignal && `its BMC was too slow in the drill to watch the boot signal. If it is faster now: lightsout drill ${name}`,
     isUnreadable && `its BMC no longer reports the boot signal (${valid.signal}): clear the BMC's log if it is full`,
     bmcProves &&
       !isLearned &&

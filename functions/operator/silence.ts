@@ -1,9 +1,10 @@
 import type { Silence, Why } from "#adapters/operator/port.ts";
-import { humanDuration, milliseconds, readJournal, startTexts } from "#events";
+import { humanDuration, mayBeBooting, milliseconds, startTexts } from "#events";
 import { readGrace } from "../recovery/controllers/grace.ts";
 import { whyApiIsUnstable } from "../recovery/controllers/unstable-api.ts";
 import type { MachineFacts } from "../shared/fleet/status.ts";
-import { chanceToReturn, lastFinding } from "../shared/rules/journals.ts";
+import { graceMsOf } from "../shared/probes/watcher.ts";
+import { chanceToReturn, nothingAnswers } from "../shared/rules/journals.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 /** The grace period of an unresponsive machine; `undefined` if Lightsout is not waiting for the machine now. */
@@ -13,9 +14,12 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
     since: new Date(since).toISOString(),
     until: new Date(until).toISOString(),
   });
-  if (incident && run?.step?.startsWith(chanceToReturn) && run.nextWake !== undefined) {
-    const answeredUntil = lastFinding((await readJournal(runtime.store, run.subject)).entries)?.at;
-    return between(answeredUntil ?? incident.silentSince ?? incident.openedAt, Date.parse(run.nextWake));
+  const isInFirstWait = run?.step?.startsWith(chanceToReturn);
+  if (incident && run?.nextWake !== undefined && (isInFirstWait || run.step?.startsWith(nothingAnswers))) {
+    const life = entry.life?.loss === incident.id && !entry.life.aliveSince ? entry.life : undefined;
+    const bootsUntil = mayBeBooting(life, await graceMsOf(machine.name, ports), ports.history.moment());
+    const until = isInFirstWait ? Math.max(Date.parse(run.nextWake), bootsUntil ?? 0) : bootsUntil;
+    return until === undefined ? undefined : between(life?.streaks?.activity?.at ?? incident.silentSince ?? incident.openedAt, until);
   }
   if (incident || run || node?.ready !== "unknown" || entry.want === "off" || entry.quarantine) return undefined;
   const grace = await readGrace(runtime.store);

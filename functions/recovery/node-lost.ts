@@ -2,6 +2,7 @@ import { type Json, nodeLost, nodeReady, nodeRetired, RefusedError, type Step } 
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import type { Agents } from "../shared/rules/journals.ts";
+import type { LossEvidence } from "../shared/rules/recovery/loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRecovery } from "../shared/steps/bring-back.ts";
 import { checkRecovered, type FinishChecks, uncordonWhenBack } from "../shared/steps/checks.ts";
@@ -12,9 +13,9 @@ import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { wakeLost } from "../shared/steps/wake-only.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
-import { type Fenced, fenceLost, withForceOffPrecautions } from "./steps/fence-lost.ts";
+import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, collectEvidence } from "./steps/lost.ts";
-import { type Loss, verifyLoss } from "./steps/silence.ts";
+import { verifyLoss } from "./steps/silence.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
@@ -59,7 +60,7 @@ export default defineRunbook(
 
     // Wait until the machine has been silent for its grace period, or until its BMC shows that waiting cannot help.
     const loss = await verifyLoss(machine, incident, step, ports);
-    if (loss === "returned") return await returnWithoutRestart(event.data, step, ports);
+    if (loss.is === "returned") return await returnWithoutRestart(event.data, step, ports);
 
     // A machine with only Wake-on-LAN cannot be forced off. It gets a recovery of its own, which releases no volumes.
     const wasRecoveredWithoutFence = await wakeLost(machine, step, ports);
@@ -81,7 +82,7 @@ interface LossReport {
 }
 
 /** What is known of the machine before its power is touched. */
-interface Evidence {
+interface SavedEvidence {
   /** The BMC's log and readings, and the list of pods. Operators see these in the run. */
   readonly readings: Json;
   /** The boot ID and the system version, with which the restarted machine is compared. */
@@ -110,7 +111,7 @@ async function returnWithoutRestart({ machine, incident }: LossReport, step: Ste
 }
 
 /** Records what a power cycle would destroy, and what the machine is verified against afterwards. */
-async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<Evidence> {
+async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<SavedEvidence> {
   const readings = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
   const before = await noteBefore(machine, step, ports);
   const daemonSets = await noteLastAgents(machine, step, ports);
@@ -121,13 +122,17 @@ async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<
  * Cordons the Node and forces the machine off. Only when the machine is confirmed off does the Node get the out-of-service taint, which lets
  * its pods and volumes move. If the machine was off already, somebody may be working on it, so powering it on may need approval.
  */
-async function forceOffAndFreePods(report: LossReport, loss: Loss, evidence: Evidence, step: Step, ports: Ports): Promise<Fence> {
-  const { machine, incident, openedAt } = report;
-  // The next two calls send nothing. Each wraps `step`, to add checks to the actions and waits that `fenceLost` performs through it.
+async function forceOffAndFreePods(
+  report: LossReport,
+  loss: LossEvidence,
+  evidence: SavedEvidence,
+  step: Step,
+  ports: Ports,
+): Promise<Fence> {
+  const { machine, openedAt } = report;
   const proofCheckingStep = unlessProofWasFalse(machine, evidence.before.bootId, step, ports);
-  const forceOffStep = withForceOffPrecautions(machine, { ...loss, incident }, proofCheckingStep, ports);
   const mayPowerOn = (): Promise<boolean> => askIfFoundOff(machine, openedAt, evidence.readings, step, ports);
-  const fenced = await fenceLost(machine, forceOffStep, ports, mayPowerOn);
+  const fenced = await fenceLost(machine, loss, proofCheckingStep, ports, mayPowerOn);
   return { ...fenced, proofCheckingStep };
 }
 
@@ -145,7 +150,7 @@ async function powerOnAfterFence(machine: string, fence: Fence, step: Step, port
  * the machine does not return, the run fails and operators are notified: there is no second power cycle. Returns the site's checks that can
  * only run after the uncordon.
  */
-async function verifyAndUncordon(machine: string, evidence: Evidence, fence: Fence, step: Step, ports: Ports): Promise<FinishChecks> {
+async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fence, step: Step, ports: Ports): Promise<FinishChecks> {
   const { before, daemonSets } = evidence;
   await proveReturned(machine, fence.proofCheckingStep, ports, before.bootId, before.system);
   const finishChecks = await checkRecovered(machine, daemonSets, step, ports);

@@ -10,7 +10,7 @@ import {
 } from "#events";
 import { createIncidents } from "#events/state/incidents.ts";
 import { createLedger } from "#events/state/ledger.ts";
-import type { Evidence } from "#functions/shared/fleet/loss-evidence.ts";
+import type { FailoverEvidence } from "#functions/shared/fleet/loss-evidence.ts";
 import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
 import { type BmcFaults, crashEverywhere, createFakeWorld, type FakeWorld, type History, type Point } from "#functions/testing/mod.ts";
 import { guardsOf } from "./rig.ts";
@@ -37,7 +37,7 @@ export interface Story {
   readonly stored?: (store: EventStore, now: number) => Promise<void>;
   readonly prepare?: (world: FakeWorld) => void;
   /** What each worker knows about the machine. */
-  readonly evidence?: (scene: Scene) => Evidence;
+  readonly evidence?: (scene: Scene) => FailoverEvidence;
   /** What people do while it runs. */
   readonly meanwhile?: typeof agreeing;
   /** The power in the end, when all went well. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { FunctionSpec } from "#events";
-import type { LossEvidence } from "#functions/shared/probes/lost.ts";
 import { nothingAnswers } from "#functions/shared/rules/journals.ts";
+import type { LossEvidence } from "#functions/shared/rules/recovery/loss.ts";
 import { happening } from "./kept.ts";
 import { simulate } from "./simulation.ts";
 

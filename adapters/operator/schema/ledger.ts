@@ -31,6 +31,10 @@ const desiredPower = component<DesiredPower>()(
     .describe("the desired power state of a machine; `before` is restored if the run for `event` does nothing"),
 );
 
+const dated = z.strictObject({ at: z.number(), uptime: z.strictObject({ boot: z.string(), ms: z.number() }).exactOptional() });
+const start = dated.extend({ sign: z.enum(["power", "bmc", "last-reset", "lease", "api-outage", "activity"]) });
+const streak = start.extend({ count: z.int() }).exactOptional();
+
 const life = z
   .strictObject({
     loss: text.describe("the incident or the outage of the Kubernetes API"),
@@ -44,15 +48,18 @@ const life = z
         signalMoved: z.boolean().exactOptional(),
       })
       .describe("the last readings"),
-    started: z
-      .strictObject({
-        at: z.number(),
-        uptime: z.strictObject({ boot: z.string(), ms: z.number() }).exactOptional(),
-        sign: z.enum(["power", "bmc", "last-reset", "lease", "api-outage", "activity"]),
-      })
+    started: start.exactOptional().describe("the last sign of a start, which restarts the grace period"),
+    starts: z.int().describe("how many starts have followed each other closely"),
+    streaks: z
+      .strictObject({ proven: streak, guessed: streak, activity: streak })
       .exactOptional()
-      .describe("the last sign of a start, which restarts the grace period"),
-    starts: z.int().describe("how many starts have followed each other closely; the fifth indicates a boot loop"),
+      .describe("the last sign of each kind; the fifth of a kind in a row no longer restarts the grace period"),
+    aliveSince: dated.exactOptional().describe("set while the machine shows signs of life"),
+    silentSince: dated.exactOptional().describe("set while its BMC is silent"),
+    longSilence: z
+      .strictObject({ since: z.number(), hasStarted: z.boolean().exactOptional() })
+      .exactOptional()
+      .describe("its BMC was silent for 30 minutes; if the machine has started since, its recovery needs approval"),
     graceMs: z.number(),
   })
   .describe("what the machine did while it was last unresponsive; times are Unix time in milliseconds");

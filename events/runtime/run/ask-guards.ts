@@ -195,7 +195,7 @@ export async function laterRefusals(guards: readonly Guard[], intent: ActIntent)
   if (!intent.first) return [];
   const later = intent.function.certain.filter((verb) => verb !== intent.verb);
   const lasting = guards.filter(({ reserves }) => !reserves);
-  const verdicts = await Promise.all(later.map((verb) => askGuards(lasting, { ...intent, verb })));
+  const verdicts = await Promise.all(later.map((verb) => askGuards(lasting, { ...intent, verb, isLater: true })));
   return verdicts.flat().filter(({ says }) => says === "refuse");
 }
 

@@ -18,7 +18,7 @@ import {
   worstVerdict,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { whyBooting } from "../../shared/probes/life.ts";
+import { whyBooting } from "../../shared/probes/judged-loss.ts";
 import { type ApiOutage, lastNodeRecord, type MemberState } from "../../shared/records/control-plane.ts";
 import { restoresQuorum } from "../../shared/rules/acts.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";

@@ -15,7 +15,7 @@ import {
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
-import { noteLifeWithoutApi, whyBooting } from "../../shared/probes/life.ts";
+import { readLossWithoutApi, whyBooting } from "../../shared/probes/judged-loss.ts";
 import { askMs, askQuorum } from "../../shared/probes/quorum.ts";
 import { canWorkersWitness } from "../../shared/probes/worker-witness.ts";
 import {
@@ -114,10 +114,10 @@ export function quorumLossController(
     void (await apiOutageRecord.change(store, (stored) => (isSameJson(stored ?? null, outage) ? undefined : outage)));
 
   const withBmcReading = async (machine: string, state: MemberState, signal: AbortSignal): Promise<MemberState> => {
-    const bmc = await noteLifeWithoutApi(machine, ports, signal);
+    const { seemsOff } = await readLossWithoutApi(machine, { signal }, ports);
     const isBooting = (await whyBooting(machine, ports)) !== undefined;
     const { offAt = clock.now(), ...rest } = state;
-    return { ...rest, hasLasted: state.hasLasted && !isBooting, ...(bmc?.power === "off" && { offAt }) };
+    return { ...rest, hasLasted: state.hasLasted && !isBooting, ...(seemsOff && { offAt }) };
   };
 
   const followOutage = async (signal: AbortSignal): Promise<void> => {

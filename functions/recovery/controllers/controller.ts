@@ -21,7 +21,7 @@ import {
   type Stop,
   stableId,
 } from "#events";
-import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import type { FailoverEvidence } from "../../shared/fleet/loss-evidence.ts";
 import { createTrials, isOnTrial } from "../../shared/fleet/trials.ts";
 import { awaitsManualReboot } from "../../shared/rules/journals.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
@@ -63,7 +63,7 @@ export function recoveryController(options: {
   runs: Runs;
   graceMs: number;
   /** If set, a machine that is proven off counts as lost before its Node is Unknown. */
-  evidence?: Evidence | undefined;
+  evidence?: FailoverEvidence | undefined;
   /** The shortest pause between two checks for losses. Default 1 second. */
   tickMs?: number;
   /** The problems of the cluster, from `findInCluster`. They may depend only on the store and the Nodes. */

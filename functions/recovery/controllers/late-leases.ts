@@ -2,6 +2,7 @@ import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
   type ControllerContext,
   defineTimers,
+  ifAnswered,
   ignoreDeviceFailure,
   type Round,
   type RuntimeContext,
@@ -10,17 +11,19 @@ import {
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { type Lease, leaseTimers } from "../../shared/fleet/leases.ts";
-import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import type { FailoverEvidence } from "../../shared/fleet/loss-evidence.ts";
+import { createWatch, type LossWatch, readLost, watchesOf } from "../../shared/probes/watcher.ts";
 import { lateMs, renewalMs } from "../../shared/rules/recovery/evidence.ts";
+import { earlyVerdict, longestSilenceMs } from "../../shared/rules/recovery/sightings.ts";
 import type { StormLimits } from "../../shared/rules/storms.ts";
 import { findCrowded } from "./crowded.ts";
-import { createSuspect, type Findings, type ProbedSuspect } from "./suspect.ts";
+import { probeNeeds, suspectOf } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";
 
 interface Probing {
   readonly lease: Lease;
-  readonly suspect: ProbedSuspect;
+  readonly watch: LossWatch;
   dueAt: number;
   isProvenOff?: boolean;
 }
@@ -35,8 +38,8 @@ const witnessMs = ({ node }: Lease): number => Math.max(5000, lateMs(node) - 10_
 /** A kubelet reports its new boot id at most this long after its first lease. */
 const reportMs = 60_000;
 
-/** What the probes have found about each suspect. `renewedAt` is the machine's last renewal, which identifies the silence. */
-const probeTimers = defineTimers(() => new Map<string, { readonly renewedAt: number; readonly findings: Findings }>());
+/** The watch of each suspect, which a reload keeps. */
+const probeTimers = defineTimers(() => new Map<string, LossWatch>());
 
 /**
  * Probes machines whose lease is late, before Kubernetes calls their Nodes Unknown, and reports those whose Nodes stay Ready. It opens no
@@ -46,7 +49,7 @@ export function lateLeasesController(options: {
   cluster: Pick<Cluster, "watch">;
   runtime: RuntimeContext;
   ports: Ports;
-  evidence: Evidence;
+  evidence: FailoverEvidence;
   limits: StormLimits;
   /** Called when leases have become late. */
   onLate?: (() => void) | undefined;
@@ -75,6 +78,7 @@ export function lateLeasesController(options: {
     probing.delete(machine);
     probeTimers(runtime).delete(machine);
     evidence.suspects.delete(machine);
+    watchesOf(ports).delete(machine);
   };
 
   const enqueue = (lease: Lease): void => {
@@ -100,8 +104,9 @@ export function lateLeasesController(options: {
       if (node.ready !== "unknown" && node.bootID === before.node.bootID) before.node = node;
       return;
     }
-    const ms = probing.get(machine)?.suspect.unsignalledMs();
-    if (before && ms !== undefined) ended.set(machine, { bootId: before.node.bootID, ms, at: clock.mono() });
+    const seen = probing.get(machine)?.watch.seen;
+    if (before && seen?.signalIs === "unmoved" && typeof seen.last?.bmc !== "string")
+      ended.set(machine, { bootId: before.node.bootID, ms: longestSilenceMs(seen, clock.mono()), at: clock.mono() });
     drop(machine);
     evidence.late.delete(machine);
     const lease: Lease = { machine, node, renewedAt: clock.mono(), wasSeenRenewed: before !== undefined };
@@ -120,7 +125,8 @@ export function lateLeasesController(options: {
   const onPicture = (picture: Picture, wake: () => void): void => {
     nodes = picture.nodes;
     if (!picture.reachable) {
-      for (const known of [timers().leases, probeTimers(runtime), timely, probing, evidence.late, evidence.suspects]) known.clear();
+      for (const machine of probing.keys()) drop(machine);
+      for (const known of [timers().leases, probeTimers(runtime), timely, evidence.late]) known.clear();
       return;
     }
     if (!isResumed) resume();
@@ -152,11 +158,21 @@ export function lateLeasesController(options: {
       const suspicion = await suspicionOf(lease, nodes, options).catch(ignoreDeviceFailure);
       if (!suspicion || timers().leases.get(lease.machine) !== lease) return;
       const earlier = probeTimers(runtime).get(lease.machine);
-      const created = createSuspect(suspicion, ports, clock, earlier?.renewedAt === lease.renewedAt ? earlier.findings : undefined);
-      probeTimers(runtime).set(lease.machine, { renewedAt: lease.renewedAt, findings: created.findings });
-      probing.set(lease.machine, { lease, suspect: created, dueAt: 0 });
-      evidence.suspects.set(lease.machine, created);
+      const watch = earlier?.seen.since === lease.renewedAt ? earlier : createWatch(clock.mono(), suspicion);
+      // A reload may have changed the settings.
+      watch.seen = { ...watch.seen, suspicion };
+      probeTimers(runtime).set(lease.machine, watch);
+      watchesOf(ports).set(lease.machine, watch);
+      probing.set(lease.machine, { lease, watch, dueAt: 0 });
+      evidence.suspects.set(lease.machine, suspectOf(lease.machine, watch, ports));
     });
+  };
+
+  const probe = async (machine: string, watch: LossWatch, signal: AbortSignal): Promise<void> => {
+    // Once the run on another instance records its readings, ours would only slow the BMC down.
+    const life = watch.isRecorded ? undefined : await ports.history.life(machine);
+    if (life?.loss !== undefined && !watch.isRecorded) drop(machine);
+    else await ifAnswered(() => readLost(machine, probeNeeds(watch), ports, signal), signal);
   };
 
   /** The round does not wait for probes, because a silent BMC must not delay the probes of other machines. */
@@ -167,10 +183,11 @@ export function lateLeasesController(options: {
       if (silentMs > later.untilMs) drop(machine);
       else if (now >= probed.dueAt) {
         probed.dueAt = Number.POSITIVE_INFINITY;
-        void track("probe", (signal) => probed.suspect.probe(signal)).then(() => {
+        void track("probe", (signal) => probe(machine, probed.watch, signal)).then(() => {
           probed.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
-          if (!probed.isProvenOff && probed.suspect.verdict() === "off") options.onProvenOff();
-          probed.isProvenOff = probed.suspect.verdict() === "off";
+          const isProvenOff = earlyVerdict(probed.watch.seen, clock.mono()) === "off";
+          if (isProvenOff && !probed.isProvenOff) options.onProvenOff();
+          probed.isProvenOff = isProvenOff;
         });
       }
     }

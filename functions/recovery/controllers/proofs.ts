@@ -14,7 +14,7 @@ import {
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { type Fence, fenceRecord } from "../../shared/fleet/fences.ts";
-import type { Evidence } from "../../shared/fleet/loss-evidence.ts";
+import type { FailoverEvidence } from "../../shared/fleet/loss-evidence.ts";
 import { createOldBootTest } from "../../shared/rules/recovery/evidence.ts";
 import { createFalseOffs } from "./false-offs.ts";
 import { findFalseProofs } from "./false-proofs.ts";
@@ -32,7 +32,7 @@ export function proofsController(options: {
   cluster: Pick<Cluster, "watch">;
   runtime: RuntimeContext;
   ports: Ports;
-  evidence: Evidence;
+  evidence: FailoverEvidence;
 }): SiteController {
   const { evidence, ports, runtime } = options;
   const { claims, clock, ledger, picture, store } = runtime;

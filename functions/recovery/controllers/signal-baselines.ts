@@ -9,7 +9,7 @@ import {
   type RuntimeContext,
   resyncMs,
 } from "#events";
-import { type Evidence, signalRecord } from "../../shared/fleet/loss-evidence.ts";
+import { type FailoverEvidence, signalRecord } from "../../shared/fleet/loss-evidence.ts";
 import type { ProbePorts } from "../../shared/probes/lost.ts";
 
 /**
@@ -23,7 +23,7 @@ export function signalBaselinesController(options: {
   cluster: Pick<Cluster, "watch">;
   runtime: RuntimeContext;
   ports: ProbePorts;
-  evidence: Evidence;
+  evidence: FailoverEvidence;
 }): Controller {
   const { evidence, ports } = options;
   const { clock, picture } = options.runtime;

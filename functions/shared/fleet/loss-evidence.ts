@@ -1,25 +1,25 @@
 import { type EventStore, machineRecord, noteDisproved, powerRecord } from "#events";
-import type { Calibration, SignalRecord, Verdict } from "../rules/recovery/evidence.ts";
+import type { Calibration, EarlyVerdict, SignalRecord } from "../rules/recovery/evidence.ts";
 import { readBoots, readFirmware } from "./boots.ts";
 import { fenceRecord } from "./fences.ts";
 
 /** What this instance has seen of a machine since its lease became late. */
 export interface Suspect {
   /** `undefined` while the evidence justifies no early recovery. */
-  verdict(): Verdict | undefined;
+  verdict(): EarlyVerdict | undefined;
   /** How soon there is a verdict if nothing changes; `undefined` if none is expected. */
   dueInMs(): number | undefined;
   /** Whether the boot signal has changed, which means that the machine has restarted. */
   hasRestarted(): boolean;
   /** Reads the BMC once more, and returns the verdict after that. */
-  recheck(signal: AbortSignal): Promise<Verdict | undefined>;
+  recheck(signal: AbortSignal): Promise<EarlyVerdict | undefined>;
 }
 
 /** What a drill has measured in a reboot that took `rebootMs`, or why it has measured nothing. */
 export type Measured = (Pick<Calibration, "signal" | "delayMs" | "firmware"> & { readonly rebootMs: number }) | { readonly whyNot: string };
 
 /** The evidence about silent machines. Observations stay in memory, so an instance that takes over a run relies on its own observations. */
-export interface Evidence {
+export interface FailoverEvidence {
   /** The machines whose lease is late while others are renewed. */
   readonly late: Set<string>;
   /** The machines in `late` that are being probed. */
@@ -37,8 +37,9 @@ export const signalRecord = machineRecord<SignalRecord>("seen", "boot-signal.");
 /** An earlier restart that took less than this share of the drill's reboot has skipped the firmware, as a kexec does. */
 const kexecShare = 0.9;
 
-export function createEvidence(store: EventStore): Evidence {
-  const change: Evidence["change"] = async (machine, next) => void (await signalRecord.change(store, machine, (now = {}) => next(now)));
+export function createEvidence(store: EventStore): FailoverEvidence {
+  const change: FailoverEvidence["change"] = async (machine, next) =>
+    void (await signalRecord.change(store, machine, (now = {}) => next(now)));
   return {
     late: new Set(),
     suspects: new Map(),

@@ -20,10 +20,11 @@ import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
 import { offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
+import { pressButtonBefore } from "./power-button.ts";
 import { patience, releaseStorage, StartedWhileFencedError } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { uncordon } from "./service.ts";
-import { outageAttempts } from "./steps.ts";
+import { type Adapt, outageAttempts } from "./steps.ts";
 
 /**
  * How long a BMC has to force the machine off before an operator is asked to allow the use of the outlets. A BMC that is only restarting
@@ -33,6 +34,14 @@ const bmcPatience: Duration = "3m";
 
 /** The ports that only a machine with outlets needs. Every function that may taint gets them. */
 type ForOutlets = "mains" | "drills" | "restrictions";
+
+/** What precedes a forced power-off through the BMC. */
+export interface Precautions {
+  /** The machine is still reachable, so its power button is pressed first. */
+  readonly buttonFirst?: boolean | undefined;
+  /** Adds the caller's last checks to each request that powers the machine off. */
+  readonly checked?: Adapt;
+}
 
 /**
  * Fences an unresponsive machine so that its storage may move to other nodes: cordon it, force it off, read Off twice with a pause between,
@@ -55,6 +64,7 @@ export async function fence(
   given: Omit<PowerCutPorts, ForOutlets> & Partial<Pick<PowerCutPorts, ForOutlets>>,
   foundOff: () => Promise<void>,
   wasOffLongEnough?: () => Promise<boolean>,
+  precautions: Precautions = {},
 ): Promise<{ readonly isRevival: boolean; readonly isProven: boolean }> {
   const ports = given as PowerCutPorts;
   step = withBackstop(step);
@@ -63,7 +73,7 @@ export async function fence(
     attempts: outageAttempts,
   });
   const cut = await uncordonIfRefused(machine, step, ports, async () => {
-    const cut = await cutPower(machine, step, ports);
+    const cut = await cutPower(machine, precautions, step, ports);
     if (cut.by === "nobody") await foundOff();
     return cut;
   });
@@ -122,13 +132,13 @@ type PowerCut =
   | { readonly by: "outlets"; readonly isProof: boolean };
 
 /** Forces the machine off through its BMC. The outlets are used if no BMC can do that, or if the BMC fails and an operator approves. */
-async function cutPower(machine: string, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
+async function cutPower(machine: string, precautions: Precautions, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
   const facts = ports.inventory.machine(machine);
   if (isCutByOutlets(facts)) return await byOutlets(machine, step, ports);
-  const { cut, hasFailed } = await byBmc("power off", machine, step, ports, facts.mains && bmcPatience);
+  const { cut, hasFailed } = await byBmc("power off", machine, { ...precautions, within: facts.mains && bmcPatience }, step, ports);
   if (!hasFailed) return cut;
   if (await mayCutMains(machine, step, ports)) return await byOutlets(machine, step, ports);
-  return (await byBmc("power off again", machine, step, ports)).cut;
+  return (await byBmc("power off again", machine, { ...precautions, buttonFirst: false }, step, ports)).cut;
 }
 
 async function byOutlets(machine: string, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
@@ -137,7 +147,13 @@ async function byOutlets(machine: string, step: Step, ports: PowerCutPorts): Pro
 }
 
 /** Forces the machine off through its BMC. Without `within`, a failure of the BMC parks the run. */
-async function byBmc(name: string, machine: string, step: Step, ports: PowerCutPorts, within?: Duration) {
+async function byBmc(
+  name: string,
+  machine: string,
+  { buttonFirst, checked = (act) => act, within }: Precautions & { readonly within?: Duration | undefined },
+  step: Step,
+  ports: PowerCutPorts,
+): Promise<{ readonly cut: PowerCut; readonly hasFailed: boolean }> {
   let serving: string[] | undefined;
   const off = forceOff(machine, ports);
   const before: Act["observe"] = async (signal) => {
@@ -146,8 +162,11 @@ async function byBmc(name: string, machine: string, step: Step, ports: PowerCutP
     serving = await servingNodes(machine, ports, signal).catch(onDeviceFailure(serving));
     return off.observe(signal);
   };
-  const { result } = await step.act(name, { ...off, before, ...(within && { within }) });
-  const cut: PowerCut = result === "already" ? { by: "nobody" } : { by: "BMC", serving };
+  const pressed = buttonFirst ? await pressButtonBefore({ ...off, before }, checked, step, ports) : undefined;
+  // If the button has worked, `serving` must keep the Nodes from the time when the machine was still running.
+  const { result } = await step.act(name, checked({ ...off, ...(pressed !== "done" && { before }), ...(within && { within }) }));
+  const wasOff = result === "already" && (pressed ?? "already") === "already";
+  const cut: PowerCut = wasOff ? { by: "nobody" } : { by: "BMC", serving };
   return { cut, hasFailed: result === "left-undone" };
 }
 

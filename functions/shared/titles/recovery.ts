@@ -35,6 +35,7 @@ export const recoveryTitles: TitleTable = {
     "recover {name}": "Start recovering $1",
     "drill {name}": "Start drilling $1",
     "how long it may take to return": "Read the grace period",
+    "its Node stops reporting": "Wait for Kubernetes to notice the failure",
     "what stands in the way": "Find out what blocks the recovery",
     "see that it is still silent": "Check that the machine is still silent",
     "find its stateless pods": "Find the stateless pods",

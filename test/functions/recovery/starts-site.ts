@@ -24,14 +24,14 @@ export async function startsSite(path: Path, { asks = path === "quorum, asked", 
   });
   const box = rig.world.machine(name);
   box.host.bootMs = 100_000;
-  const bmc = { resets: 0 };
+  const bmc = { resets: 0, hasResetTime: true };
   const { of } = rig.ports.power;
   rig.ports.power.of = (...given) => ({
     ...of(...given),
     lastReset: () =>
       of(...given)
         .lastReset()
-        .then(() => String(bmc.resets)),
+        .then(() => (bmc.hasResetTime ? String(bmc.resets) : undefined)),
   });
   const pass = (seconds: number) => rig.clock.sleep(seconds * 1000);
   const questions = async () => (await rig.worker.runs.open()).filter(({ status }) => status === "asking");

@@ -24,7 +24,8 @@ const starts: Record<string, (site: StartsSite) => Promise<unknown>> = {
     box.panic(0);
     rig.world.api.reachable = true;
   },
-  async "BMC silent, then back"({ box, pass }) {
+  async "BMC silent, then back"({ bmc, box, pass }) {
+    bmc.hasResetTime = false;
     box.bmc.silent = true;
     await pass(35);
     box.panic(0);

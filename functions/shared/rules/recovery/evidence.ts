@@ -7,7 +7,7 @@ import { type BootHardware, beforeBootMs, isSameHardware, margin } from "./patie
  * `off`: the BMC proves that the machine is off. `hung`: the machine's boot signal has not changed. `restarting`: the signal has changed,
  * and `cutRestarting` is set for the machine.
  */
-export type Verdict = "off" | "hung" | "restarting";
+export type EarlyVerdict = "off" | "hung" | "restarting";
 
 /** What a drill has learned about a machine's boot signal. */
 export type Calibration = {
