@@ -187,6 +187,7 @@ export { restartedBy, restartedOtherwise, restartsMachine } from "./runs/restart
 export { guardText, runText } from "./runs/run-words.ts";
 export type { RunSummary, Runs } from "./runs/runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs/runs.ts";
+export { stallOf } from "./runs/stalls.ts";
 export {
   longStepMs,
   type StepTitle,

@@ -172,6 +172,8 @@ export type Fact =
       readonly event?: string;
       /** The run sleeps, which is no working time either. Unlike a paused run, it gives its machine up to a recovery. */
       readonly untimed?: true;
+      /** A recovery waits for a device that does not take its request. */
+      readonly stalled?: true;
     }
   | { readonly is: "obliged"; readonly obligation: Obligation }
   | { readonly is: "cleared"; readonly kind: Obligation["kind"] }

@@ -26,6 +26,10 @@ export interface RunSummary {
   readonly guard?: string;
   /** The run that must end before this one can continue. */
   readonly behind?: string;
+  /** The error of the device for which a recovery waits. */
+  readonly stalled?: string;
+  /** The step at which the run is parked has certainly had no effect. */
+  readonly hadNoEffect?: true;
   readonly step?: string;
   /** The display title of `step`, if it has one. */
   readonly title?: string;

@@ -7,7 +7,17 @@ import type { RunSummary } from "./runs.ts";
 export function summaryWithJournal(summary: RunSummary, journal: readonly Entry[]): RunSummary {
   const last = journal.at(-1);
   if (!last || summary.status === "finished") return summary;
-  const { behind: _behind, guard: _guard, nextWake, step: _step, switched, title: _title, ...lasting } = summary;
+  const {
+    behind: _behind,
+    guard: _guard,
+    hadNoEffect: _effect,
+    nextWake,
+    stalled: _stalled,
+    step: _step,
+    switched,
+    title: _title,
+    ...lasting
+  } = summary;
   const current = { ...lasting, updatedAt: new Date(last.at).toISOString(), entries: journal.length };
   if (last.is === "finished") {
     const outcome = outcomeOfEnd(last);

@@ -70,6 +70,8 @@ export function burstGuard(options: {
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
     // Neither does a machine that was found off, and stays off until an operator approves the power-on.
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
+    // Nor does a machine whose BMC has not taken the power-off.
+    if (summary.stalled !== undefined && !summary.switched) return undefined;
     if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is being recovered first (run ${run})`, behind: run };

@@ -65,7 +65,8 @@ async function passesSilence(
   hasOutlets: boolean,
   { attested, power }: { power: Powers; attested: (machine: string) => Promise<boolean> },
 ): Promise<boolean> {
-  const { machine, planned, verb } = intent;
+  const { machine, observed, planned, verb } = intent;
+  if (observed.isNeedless) return true;
   if (hasOutlets && besideBmcWithOutlets.includes(verb)) return true;
   // When a revival is only planned, the BMC has not been revived yet and cannot respond.
   if (planned && revives(intent)) return true;

@@ -126,6 +126,7 @@ export const entry = component<Titled<Entry>>()(
         paused: z.boolean().exactOptional(),
         outage: z.literal(true).exactOptional().describe("the run is waiting for the Kubernetes API"),
         event: z.string().exactOptional().describe("the type of the event that the run is waiting for"),
+        stalled: z.literal(true).exactOptional().describe("a recovery waits for a device that does not take its request"),
         untimed: z.literal(true).exactOptional().describe("the run sleeps, which does not count against its timeout"),
       }),
       entryOf("obliged", { obligation }),

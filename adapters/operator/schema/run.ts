@@ -124,6 +124,8 @@ export const runSummary = component<RunSummary>()(
       reason: z.string(),
       outcome: outcome.exactOptional(),
       guard: z.string().exactOptional().describe("the guard that is blocking the run"),
+      stalled: z.string().exactOptional().describe("the error of the device for which a recovery waits"),
+      hadNoEffect: z.literal(true).exactOptional().describe("the step at which the run is parked has certainly had no effect"),
       behind: z.string().exactOptional().describe("the run that must finish first"),
       step: z.string().exactOptional(),
       title: titled.title,

@@ -41,9 +41,9 @@ export const wasAttempted = (context: RunContext, step: string): boolean =>
  */
 export function uncountedMs(context: RunContext, step: string): number {
   const entries = replayable(context.journal.entries);
-  const from = entries.findLastIndex(
-    (entry) => "step" in entry && entry.step === step && (entry.is !== "outcome" || entry.sent !== false) && entry.is !== "intent",
-  );
+  const isRetry = (entry: Entry): boolean =>
+    entry.is === "intent" || (entry.is === "outcome" && entry.sent === false) || (entry.is === "waiting" && entry.stalled === true);
+  const from = entries.findLastIndex((entry) => "step" in entry && entry.step === step && !isRetry(entry));
   const [first] = outcomesOf(entries.slice(from + 1), step);
   return first ? elapsedSince(first, context.runtime.clock) : 0;
 }

@@ -2,6 +2,7 @@ import type { Act, ActOutcome, Observation } from "../../runs/function.ts";
 import type { Fact, Verdict } from "../../runs/journal.ts";
 import { openObligations, switchesPower, unansweredBefore } from "../../runs/journal-queries.ts";
 import { codeOfAct } from "../../runs/outcome.ts";
+import { stallOf } from "../../runs/stalls.ts";
 import { leftUndoneResult } from "../../runs/step-titles.ts";
 import { humanDuration, milliseconds } from "../../util/duration.ts";
 import { LightsoutError, TerminalError } from "../../util/errors.ts";
@@ -15,6 +16,7 @@ import { limitsOf } from "./limits.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
 import { withSlot } from "./slots.ts";
+import { mayStall, refuseIfBack, stall, stalledEveryMs } from "./stall.ts";
 import { explainPortError } from "./unlisted-ports.ts";
 import { deadline, pauseOf } from "./waits.ts";
 
@@ -26,6 +28,8 @@ const judgedForMs = 5000;
 const againMs = 5000;
 /** The pause after a temporary refusal grows the longer the refusals last, up to this limit. */
 const longestPauseMs = 60_000;
+/** The same limit for a stalled recovery, which may retry for days. */
+const longestStalledPauseMs = 10 * 60_000;
 /** If an action still misses its gate deadline after this long, the run is parked, or skips the action if it is optional. */
 const lateForMs = 15 * 60_000;
 
@@ -55,7 +59,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
       return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     const obstacle = await attempt(context, step, act, times);
     if (obstacle === "unobservable") return skipAct(context, step, act);
-    if (obstacle === "late" && uncountedMs(context, step) > lateForMs) {
+    if (obstacle === "late" && !mayStall(context, act) && uncountedMs(context, step) > lateForMs) {
       const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${latest(context, step, "outcome")?.seen}`;
       return act.within === undefined && !act.mayFail ? park(context, step, late) : skipAct(context, step, act);
     }
@@ -212,24 +216,29 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
     return;
   }
   const refusedMs = uncountedMs(context, step);
-  // Temporary refusals count as one attempt when they have lasted for the settle time.
-  const isTemporary = retryAfterMs !== undefined && refusedMs < times.settleMs;
+  const wasRejected = since !== undefined && unsent === undefined && retryAfterMs === undefined;
+  const keepsTrying = mayStall(context, act) && !refused && !wasRejected && unsent !== "held";
+  const isStalled = keepsTrying && refusedMs >= times.settleMs;
+  // In other runs, temporary refusals count as one attempt when they have lasted for the settle time.
+  const isTemporary = keepsTrying || (retryAfterMs !== undefined && refusedMs < times.settleMs);
   const counts = unsent === undefined && !isTemporary;
-  // If the act was held back before its intent was written, there is no outcome to record. The guards say why it waits.
-  if (since !== undefined || unsent !== "held") await outcome(context, { step, attempt }, { is: "not-done", seen }, counts);
+  // Without an intent, an act that is held back or stalled needs no outcome. Its wait is recorded instead.
+  if (since !== undefined || (unsent !== "held" && !isStalled)) await outcome(context, { step, attempt }, { is: "not-done", seen }, counts);
   // Nothing reached the device, so this attempt left no mark there.
   if (leaves && fresh) await context.journal.append({ is: "cleared", kind: leaves.kind });
   if (refused && !isTemporary) throw refused;
-  if (unsent === undefined && retryAfterMs === undefined) return;
-  const backoffMs = retryAfterMs === undefined ? 0 : Math.min(Math.max(retryAfterMs, isTemporary ? refusedMs / 5 : 0), longestPauseMs);
+  if (counts && retryAfterMs === undefined) return;
+  if (isStalled) await stall(context, step, seen);
+  const longestMs = isStalled && since !== undefined ? longestStalledPauseMs : longestPauseMs;
+  const backoffMs = Math.min(Math.max(retryAfterMs ?? 0, isTemporary ? refusedMs / 5 : 0), longestMs);
   const pauseMs = unsent === "held" ? 1000 : Math.max(againMs, Math.ceil(backoffMs));
   context.show({ status: "waiting", reason: `${act.verb}: ${seen}`, step, nextWake: context.runtime.clock.now() + pauseMs });
   await context.control.wait(pauseMs);
 }
 
 /**
- * Reads the machine's state before the action until the state is known. If it is still unknown after one settle time, the run is parked,
- * except for `patient` actions, which wait longer. Returns `undefined` if the run can continue without the action.
+ * Reads the machine's state before the action until the state is known. If it is still unknown after one settle time, the run stalls or
+ * parks, except for `patient` actions, which wait longer. Returns `undefined` if the run can continue without the action.
  */
 async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
   const { clock } = context.runtime;
@@ -253,18 +262,22 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
     } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: outcome not known yet: ${seen.seen}`, seen.outage);
-    else if (clock.mono() >= end && count >= fewestObservations)
-      return park(
-        context,
-        step,
-        `the state of ${act.machine} cannot be read: ${seen.seen}. Nothing was sent. To try again: lightsout resume ${context.name.run} did-not-happen`,
-      );
-    const pause = pauseOf(context, since, times.everyMs);
+    else if (clock.mono() >= end && count >= fewestObservations) await stallOrPark(context, step, act, seen);
+    const pause = stallOf(context.journal.entries) ? stalledEveryMs : pauseOf(context, since, times.everyMs);
     context.show({ status: "waiting", reason: `${act.verb}: outcome not known yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
     await noteExecuting(context, false);
     await context.control.wait(pause);
     context.control.boundary();
   }
+}
+
+async function stallOrPark(context: RunContext, step: string, act: Act, observed: Observation): Promise<void> {
+  if (!mayStall(context, act)) {
+    const retry = `lightsout resume ${context.name.run} did-not-happen`;
+    return park(context, step, `the state of ${act.machine} cannot be read: ${observed.seen}. Nothing was sent. To try again: ${retry}`);
+  }
+  await refuseIfBack(context, step, act, observed);
+  await stall(context, step, observed.seen);
 }
 
 /** Journals the reason for the wait, once. The wait does not count as working time. */

@@ -1,6 +1,6 @@
 import type { Act, Observation } from "../../runs/function.ts";
 import { type Fact, RunLostError } from "../../runs/journal.ts";
-import { type ActVerb, isAdmitted, mintPermit, type Permit, switchesOn } from "../../runs/permit.ts";
+import { isAdmitted, mintPermit, type Permit, switchesOn } from "../../runs/permit.ts";
 import { humanDuration } from "../../util/duration.ts";
 import {
   BusyError,
@@ -20,6 +20,7 @@ import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";
 import { withinActLimits, withinTime } from "./limited-work.ts";
 import type { ActLimits } from "./limits.ts";
+import { mayStall } from "./stall.ts";
 
 /** The result of performing an act. */
 export interface Performed {
@@ -84,7 +85,8 @@ export async function perform(
   } catch (error) {
     // An act with time to prepare sends nothing before its gate, even if it has not reached its port yet.
     const awaitsGate = (permit !== undefined && isAdmitted(permit)) || (prepareMs !== undefined && isOverrun(error));
-    if (!(error instanceof RunLostError)) answer = failed(error, act, gate, awaitsGate);
+    const awaitsBmc = switchesOn(act.verb) || mayStall(context, act);
+    if (!(error instanceof RunLostError)) answer = failed(error, gate, { awaitsBmc, awaitsGate });
   }
   await gate.shut();
   if (!answer) throw new RunLostError(name.run);
@@ -96,18 +98,22 @@ export async function perform(
 const isOverrun = (error: unknown): boolean =>
   error instanceof LightsoutError ? error.code === "LO_STEP_TIMEOUT" : error instanceof Error && error.name === "TimeoutError";
 
-function failed(error: unknown, { verb }: Act, gate: Gate, awaitsGate: boolean): Omit<Performed, "since"> {
+function failed(
+  error: unknown,
+  gate: Gate,
+  { awaitsBmc, awaitsGate }: Record<"awaitsBmc" | "awaitsGate", boolean>,
+): Omit<Performed, "since"> {
   const seen = explain(error);
   if (error instanceof BusyError || error instanceof GateMissedError) return { effect: "none", seen, unsent: "late" };
   // An action that did not await the gate has sent its request, whatever the gate decided afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
-  if (gate.passed || isUnstopped || !(gate.asked || awaitsGate)) return { effect: effectOf(error), seen, ...refusal(error, verb) };
+  if (gate.passed || isUnstopped || !(gate.asked || awaitsGate)) return { effect: effectOf(error), seen, ...refusal(error, awaitsBmc) };
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
   if (gate.closed) return { effect: "none", seen, unsent: gate.closed };
   if (isOverrun(error)) {
     return { effect: "none", seen: `not sent: the device was not ready in time (${seen})`, unsent: "late" };
   }
-  return { effect: "none", seen, ...refusal(error, verb) };
+  return { effect: "none", seen, ...refusal(error, awaitsBmc) };
 }
 
 /** The act was performed without an intent, so it would be repeated after a crash. The run fails to show the function's author the bug. */
@@ -117,18 +123,15 @@ const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): Ligh
   });
 
 /**
- * Whether a power-on could not reach the BMC. This is retried, because many devices drop their link for a moment after a power-off. Other
- * actions have a fallback for an unreachable device, and should use it soon.
+ * Whether the request could not reach the BMC. A power-on is then retried, because many devices drop their link for a moment after a
+ * power-off. So is an act that may stall. Other actions have a fallback for an unreachable device, and should use it soon.
  */
-const isOutOfReach = (error: unknown, verb: ActVerb): boolean =>
-  switchesOn(verb) &&
-  error instanceof DeviceError &&
-  error.effect === "none" &&
-  ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
+const isOutOfReach = (error: unknown): boolean =>
+  error instanceof DeviceError && error.effect === "none" && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
 
-const refusal = (error: unknown, verb: ActVerb): Pick<Performed, "refused" | "retryAfterMs"> => ({
+const refusal = (error: unknown, awaitsBmc: boolean): Pick<Performed, "refused" | "retryAfterMs"> => ({
   ...(error instanceof RefusedError && { refused: error }),
-  retryAfterMs: isOutOfReach(error, verb) ? 0 : pauseAfterRefusal(error),
+  retryAfterMs: awaitsBmc && isOutOfReach(error) ? 0 : pauseAfterRefusal(error),
 });
 
 /** How long after the start of its intent a request may still be sent, on both the monotonic clock and the wall clock. */

@@ -5,6 +5,7 @@ import { openObligations, ownerOf } from "../../runs/journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../runs/outcome.ts";
 import { switchedIn } from "../../runs/power-latest.ts";
 import { eventInSummary, type RunSummary, type Runs } from "../../runs/runs.ts";
+import { hadNoEffect, stallOf } from "../../runs/stalls.ts";
 import { titledReason } from "../../runs/step-titles.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
@@ -44,6 +45,11 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     const title = context.spec.titles?.(step, journal.entries)?.title;
     return title === undefined ? { step } : { step, title, reason: titledReason(reason, step, title) };
   };
+  const obstacleOf = ({ status, step = "" }: RunState): Partial<RunSummary> => {
+    if (status === "parked") return hadNoEffect(journal.entries, step) ? { hadNoEffect: true } : {};
+    const stall = stallOf(journal.entries);
+    return stall ? { stalled: stall.reason } : {};
+  };
   const summaryOf = (state: RunState): RunSummary => ({
     run: name.run,
     function: name.function,
@@ -57,6 +63,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     ...(state.guard === undefined ? {} : { guard: state.guard }),
     ...(state.behind === undefined ? {} : { behind: state.behind }),
     ...stepOf(state),
+    ...obstacleOf(state),
     ...(state.nextWake === undefined ? {} : { nextWake: new Date(state.nextWake).toISOString() }),
     startedAt: new Date(journal.entries[0]?.at ?? runtime.clock.now()).toISOString(),
     updatedAt: new Date(runtime.clock.now()).toISOString(),

@@ -105,7 +105,8 @@ const rules: Readonly<Record<StatusState, Rule>> = {
   asking: ({ run }) => waitsForPerson(run),
   quarantined: ({ entry }) => entry.quarantine !== undefined,
   held: ({ hold }) => hold !== undefined,
-  recovering: (facts, seen) => isLost(facts, seen) && facts.run?.guard === undefined && Boolean(facts.run?.obligations.length),
+  recovering: (facts, seen) =>
+    isLost(facts, seen) && (facts.run?.guard ?? facts.run?.stalled) === undefined && Boolean(facts.run?.obligations.length),
   lost: isLost,
   waking: ({ phase }) => phase === "waking",
   leaving: ({ phase }) => phase === "leaving",

@@ -14,6 +14,7 @@ import {
   openObligations,
   orderedBy,
   type Precedence,
+  stallOf,
   waitsFor,
 } from "#events";
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
@@ -90,7 +91,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
   // A wake from an approved cold start replaces a planned wake that is waiting for approval.
   if (holder.function === "wake" && by.function === "wake")
-    return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
+    return isPlanned(holder) && !isPlanned(by) && needsOperator(holder.entries) && !hasActed(holder.entries);
   // A run that waits for a silent BMC cannot continue until that BMC is revived.
   if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
   // Restarting a BMC does not bring a machine back, so a run that has taken its machine down keeps the machine.
@@ -106,7 +107,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   // machine to come back.
   const switches = by.function === "power-on" && lastDisruption(holder.entries) === undefined;
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
-  const waits = waitsFor(holder.entries) !== undefined;
+  const waits = needsOperator(holder.entries);
   // `power on` takes over only after the revival has turned the outlets off. Before that, `power on` would need the unresponsive BMC.
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
@@ -159,7 +160,7 @@ function yieldsToQuorum(holder: Rival): boolean {
 function yieldsToCorrection({ entries, event, function: name }: Rival): boolean {
   const hasRestarted = lastStart(entries) !== undefined;
   if (recoveries.includes(name)) return hasRestarted || lastDisruption(entries) === undefined;
-  if (name === "config-apply") return hasRestarted && waitsFor(entries) !== undefined;
+  if (name === "config-apply") return hasRestarted && needsOperator(entries);
   return hasRestarted && (name === "power-on" || name === "power-cycle" || isSickRepair(builtinTypeOf(event)));
 }
 
@@ -170,7 +171,7 @@ function yieldsToCorrection({ entries, event, function: name }: Rival): boolean 
 function passesLater(by: Rival, holder: Rival): boolean {
   if (by.function === holder.function && strength(by) > strength(holder)) return true;
   const wantsTheSame = (by.function === "power-off") === (holder.function === "power-off");
-  return isOrder(by) && strength(by) > 0 && wantsTheSame && waitsFor(holder.entries) !== undefined;
+  return isOrder(by) && strength(by) > 0 && wantsTheSame && needsOperator(holder.entries);
 }
 
 /**
@@ -181,7 +182,7 @@ const sameOrderMs = 60_000;
 /** A `--hard` command takes over from every run, unless that run is installing a system or is already doing what the command requests. */
 function yieldsToCut(by: Rival, holder: Rival): boolean {
   const { entries, function: name } = holder;
-  if (waitsFor(entries) !== undefined || waitsForCluster(entries)) return true;
+  if (needsOperator(entries) || waitsForCluster(entries)) return true;
   if (runsInstaller(entries)) return false;
   if (isHalfInstalled(entries)) return strength(by) === 2 && (isAboutItsBoot(by, holder) || isHeldUp(entries));
   // The guard `battery` would refuse the cycle, and the machine would stay on.
@@ -258,7 +259,7 @@ function interruptsRepair(by: Rival, holder: Rival): boolean {
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
   if (orderedBy(by.event) === undefined || isOneOf(by.function, "wake", "sleep") || by.traits.worksOn === "cluster-records") return false;
   if (isRepair(builtinTypeOf(by.event)) && orderedBy(holder.event) !== undefined) return false;
-  return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
+  return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || needsOperator(holder.entries)));
 }
 
 /**
@@ -322,10 +323,13 @@ function cannotWait(by: Rival): boolean {
   return orderedBy(by.event) !== undefined && !obeysQuietHours(by.traits, by.event) && by.traits.worksOn !== "cluster-records";
 }
 
+/** Whether a run waits for an operator's answer, or for a device that an operator was asked to fix. */
+const needsOperator = (entries: readonly Entry[]): boolean => (waitsFor(entries) ?? stallOf(entries)) !== undefined;
+
 /** Whether a run waits for a person or for a timer. */
 function onlyWaits(entries: readonly Entry[]): boolean {
   const last = lastProgress(entries);
-  return waitsFor(entries) !== undefined || (last?.is === "waiting" && !last.paused);
+  return needsOperator(entries) || (last?.is === "waiting" && !last.paused);
 }
 
 /**
@@ -339,7 +343,7 @@ function waitsForCluster(entries: readonly Entry[]): boolean {
 /** Whether a run waits for a person, a guard or the cluster. */
 function isHeldUp(entries: readonly Entry[]): boolean {
   const last = lastProgress(entries);
-  return waitsFor(entries) !== undefined || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
+  return needsOperator(entries) || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
 }
 
 /** Whether the run was started by an operator's power command. */

@@ -1,10 +1,11 @@
-import { type ActOutcome, answerOrReason, type Duration, ignoreDeviceFailure, type Step } from "#events";
+import { type Act, type ActOutcome, answerOrReason, type Duration, ignoreDeviceFailure, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, requireOutlets, unprovenNow, whatAnswersOn } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { restoreMains } from "./outlets.ts";
 import { powerOn } from "./power.ts";
+import { nodeIfReachable } from "./restarted.ts";
 import type { Adapt } from "./steps.ts";
 
 /** How long a BMC may take to respond after its outlets are turned on. Large servers need several minutes. */
@@ -29,13 +30,34 @@ export async function switchOn(machine: string, step: Step, ports: Ports, adapt:
     const isSuspended = async (signal: AbortSignal) =>
       (await ports.power.of(machine).state(signal).catch(ignoreDeviceFailure))?.suspended === true;
     const resumes = bmc.can?.includes("resume") && (await step.read("see whether it is suspended", isSuspended));
-    const { result } = await step.act("power on", adapt(powerOn(machine, ports)));
+    const { result } = await step.act("power on", adapt(powerOnUnlessRunning(machine, step, ports)));
     return resumes && result === "done" ? "already" : result;
   }
   if (!mains) await byHand(machine, "has no BMC:", step, ports, startsToAnswer(machine, ports));
   else if (!(await step.read("see whether it answers", async (signal) => (await whatAnswersOn(machine, ports, signal)) ?? null)))
     await byHand(machine, `has power, but is not responding. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
   return "already";
+}
+
+/**
+ * A power-on that is no longer needed if the BMC is silent and the kubelet renews its lease: somebody has started the machine manually. The
+ * run must then go on to check the boot id, or the machine would keep its taint and cordon until the BMC is repaired.
+ */
+function powerOnUnlessRunning(machine: string, step: Step, ports: Ports): Act {
+  const act = powerOn(machine, ports);
+  let firstRenewal: string | undefined;
+  const before: Act["observe"] = async (signal) => {
+    try {
+      return await (act.before ?? act.observe)(signal);
+    } catch (error) {
+      const isMarked = step.left("cordon") ?? step.left("out-of-service-taint");
+      const renewal = isMarked && (await nodeIfReachable(machine, ports, signal))?.leaseRenewed;
+      firstRenewal ??= renewal;
+      if (renewal === undefined || renewal === firstRenewal) throw error;
+      return { is: "done", isNeedless: true, seen: "its BMC is not responding, but its kubelet is running" };
+    }
+  };
+  return { ...act, before };
 }
 
 /**
@@ -70,7 +92,7 @@ async function startWithMains(machine: string, step: Step, ports: Ports): Promis
     await byHand(machine, "has power again, but has not started, and its BMC does not answer:", step, ports, answering);
     answered = await step.read("see what answers now", answering);
   }
-  if (answered === "its BMC") await step.act("power on", powerOn(machine, ports));
+  if (answered === "its BMC") await step.act("power on", powerOnUnlessRunning(machine, step, ports));
 }
 
 /**

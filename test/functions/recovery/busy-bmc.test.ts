@@ -39,17 +39,14 @@ test("a machine that returns while its BMC refuses the cut is not cut", async ()
   expect([box.did.off, serves(box)]).toEqual([0, true]);
 });
 
-test("a parked run that has left its machine off is urgent, and its command brings the machine back", async () => {
+test("a stalled run that has left its machine off is urgent, and continues when the BMC accepts its request", async () => {
   const { box, refuseOn, rig, urgent } = await start();
   refuseOn(busy);
   box.hang();
   await rig.clock.sleep(10 * minutes);
-  const [run] = await rig.runsOf(machine);
   const [entry] = await urgent();
   expect(entry?.what).toContain(`${machine} is off`);
-  expect(JSON.stringify(entry)).toContain(`${run?.run} did-not-happen`);
   box.bmc.refuses = () => undefined;
-  await rig.say("run-resume-requested", { run: run?.run, step: run?.step, word: "did-not-happen" });
   await rig.until("it is back", () => serves(box));
 });
 

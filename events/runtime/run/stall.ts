@@ -1,0 +1,37 @@
+// A recovery whose device does not take its request knows that nothing has happened, so it does not park. It stalls: it is listed for
+// operators, and continues when the device answers. A command parks instead, because it must not take effect days after it was given.
+import { reviveRequested } from "../../catalogue/power.ts";
+import { isBuiltinThat } from "../../catalogue/shadowing.ts";
+import type { Act, Observation } from "../../runs/function.ts";
+import { needlessCode } from "../../runs/outcome.ts";
+import { switchesOff } from "../../runs/permit.ts";
+import { stallOf } from "../../runs/stalls.ts";
+import { isRecovery } from "../../state/incidents.ts";
+import { RefusedError } from "../../util/errors.ts";
+import type { RunContext } from "../context.ts";
+import { askGuards, intentOf } from "./ask-guards.ts";
+import { unlessEnded } from "./limited-work.ts";
+
+/** How often a stalled recovery tries to reach its device. */
+export const stalledEveryMs = 20_000;
+
+/** Whether the act belongs to a built-in recovery that has no other way to continue. */
+export function mayStall({ spec }: RunContext, { giveUpAfter, mayFail, refusal, within }: Act): boolean {
+  const recovers = isBuiltinThat(isRecovery, spec.on) || spec.on === reviveRequested;
+  return recovers && spec.hasBackstop === true && within === undefined && !giveUpAfter && !mayFail && !refusal;
+}
+
+/** Journals the wait, unless it is the newest entry. The wait does not count as working time. */
+export async function stall({ journal }: RunContext, step: string, reason: string): Promise<void> {
+  if (stallOf(journal.entries) === journal.entries.at(-1)) return;
+  await journal.append({ is: "waiting", step, reason, paused: true, stalled: true });
+}
+
+/** Throws if a guard finds that the machine has come back. Otherwise it would stay cordoned until its BMC is repaired. */
+export async function refuseIfBack(context: RunContext, step: string, act: Act, observed: Observation): Promise<void> {
+  if (!switchesOff(act.verb)) return;
+  const guards = context.runtime.guards.filter(({ reserves }) => !reserves);
+  const verdicts = await unlessEnded(context, () => askGuards(guards, intentOf(context, step, act, observed)), true);
+  const needless = verdicts.find(({ code }) => code === needlessCode);
+  if (needless) throw new RefusedError(needless.reason, { code: needlessCode });
+}
