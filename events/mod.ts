@@ -364,6 +364,6 @@ export { personText } from "./util/text/person-text.ts";
 export { cut, harmless, harmlessJson } from "./util/text/sanitize.ts";
 export { shellWord } from "./util/text/shell-word.ts";
 export { abridged, counted, listed, plural } from "./util/text/words.ts";
-export { raceAbort, withDeadline, withinOr, withTimeout } from "./util/time-limits.ts";
+export { onClock, raceAbort, timeoutOn, withDeadline, withinOr, withTimeout } from "./util/time-limits.ts";
 export { type Dated, elapsedBetween, momentOf } from "./util/uptime.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./util/versions.ts";

@@ -119,6 +119,7 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
       return {
         now: () => epoch + offsetMs + mono(),
         mono,
+        isFake: true,
         sleep: (ms, signal) =>
           new Promise<void>((resolve, reject) => {
             if (signal?.aborted) return reject(signal.reason);

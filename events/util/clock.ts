@@ -10,6 +10,8 @@ export interface Clock {
   readonly boot?: { readonly id: string; readonly offsetMs: number } | undefined;
   /** Resolves after `ms`, or rejects with the signal's reason. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Set if devices answer in this clock's time, as fakes do. On any other clock, also a scaled one, `timeoutOn` waits in real time. */
+  readonly isFake?: true;
 }
 
 function readBoot(): Clock["boot"] {
@@ -45,6 +47,9 @@ export const systemClock: Clock = {
       signal?.addEventListener("abort", early, { once: true });
     }),
 };
+
+/** A signal that aborts after `ms` of real time. Use `timeoutOn` or `withTimeout`, which also work in fake time. */
+export const realTimeout = (ms: number): AbortSignal => AbortSignal.timeout(ms);
 
 /** A clock that runs `factor` times as fast, for the lab: a 90 s wait takes 90/factor seconds. */
 export function scaledClock(factor: number): Clock {

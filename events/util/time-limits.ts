@@ -1,6 +1,6 @@
-// Time limits. `withDeadline` limits a call, `withTimeout` makes a signal for several calls, and `raceAbort` and `withinOr` stop waiting
-// for work that cannot be cancelled.
-import type { Clock } from "./clock.ts";
+// Time limits. `withDeadline` limits a call, `withTimeout` and `timeoutOn` make a signal for several calls, and `raceAbort` and
+// `withinOr` stop waiting for work that cannot be cancelled.
+import { type Clock, realTimeout } from "./clock.ts";
 import { humanDuration } from "./duration.ts";
 
 const timedOut = (ms: number): DOMException => new DOMException(`no answer in ${humanDuration(ms)}`, "TimeoutError");
@@ -14,7 +14,7 @@ export interface DeadlineOptions {
 
 /** Runs `work` with a signal that aborts after `ms`. Rejects at that time even if `work` ignores the signal. */
 export async function withDeadline<Result>(
-  clock: Pick<Clock, "sleep">,
+  clock: Pick<Clock, "isFake" | "sleep">,
   ms: number,
   work: (signal: AbortSignal) => Promise<Result>,
   { late = () => timedOut(ms), signal }: DeadlineOptions = {},
@@ -25,7 +25,7 @@ export async function withDeadline<Result>(
     () => deadline.abort(late()),
     () => undefined,
   );
-  const limited = signal ? AbortSignal.any([signal, deadline.signal]) : deadline.signal;
+  const limited = onClock(clock, signal ? AbortSignal.any([signal, deadline.signal]) : deadline.signal);
   try {
     return await raceAbort(work(limited), limited);
   } finally {
@@ -80,7 +80,7 @@ function sharedTimeout(parent: AbortSignal | undefined, ms: number): AbortSignal
   const now = performance.now();
   const last = recent.get(ms);
   if (last && last.parent === parent && now - last.createdAt < ms * tolerance) return last.signal;
-  const signal = AbortSignal.any([...(parent ? [parent] : []), AbortSignal.timeout(ms)]);
+  const signal = AbortSignal.any([...(parent ? [parent] : []), realTimeout(ms)]);
   if (recent.size >= maxLengths) recent.clear();
   recent.set(ms, { parent, createdAt: now, signal });
   return signal;
@@ -88,8 +88,21 @@ function sharedTimeout(parent: AbortSignal | undefined, ms: number): AbortSignal
 
 /** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
 export const sleepOnClock = Symbol("sleepOnClock");
-/** A signal that `withinTime` has given to some work can wait on the run's clock, at most until that work has ended. */
-export type StepSignal = AbortSignal & { [sleepOnClock]?: (ms: number) => Promise<void> };
+/** A signal that knows its clock. That of a step waits at most until the step's work has ended. */
+export type StepSignal = AbortSignal & { [sleepOnClock]?: ((ms: number) => Promise<void>) | undefined };
+
+/** A signal that aborts with either of the two, and has the clock of the first. */
+export const eitherSignal = (first: StepSignal, second: AbortSignal): StepSignal =>
+  Object.assign(AbortSignal.any([first, second]), { [sleepOnClock]: first[sleepOnClock] });
+
+/** Makes `withTimeout` treat the signal as `timeoutOn` treats the clock. */
+export function onClock(clock: Pick<Clock, "isFake" | "sleep">, signal: StepSignal = new AbortController().signal): AbortSignal {
+  if (clock.isFake) signal[sleepOnClock] = (ms) => clock.sleep(ms);
+  return signal;
+}
+
+/** A signal that aborts after `ms`, for a call outside a step. Its timer does not keep the process alive. */
+export const timeoutOn = (clock: Clock, ms: number): AbortSignal => (clock.isFake ? withTimeout(onClock(clock), ms) : realTimeout(ms));
 
 /**
  * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
@@ -103,5 +116,5 @@ export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortS
     () => late.abort(timedOut(ms)),
     () => undefined,
   );
-  return AbortSignal.any([signal, late.signal]);
+  return eitherSignal(signal, late.signal);
 }

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type GuardSources, openObligations, readJournal } from "#events";
+import { type ActIntent, type GuardSources, openObligations, readJournal, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { whyMustStayOff } from "../shared/probes/stays-off.ts";
 import { isNameConfirmed } from "../shared/rules/acts.ts";
@@ -13,7 +13,7 @@ const concerns = ({ verb }: ActIntent): boolean => verb === "reset-controller";
 /** A BMC is not restarted while an out-of-service taint or an etcd restore relies on its machine being off: the restart can power it on. */
 export function fenceGuard(
   ports: Pick<Ports, "cluster" | "restrictions">,
-  { claims, ledger, store }: GuardSources["runtime"],
+  { claims, clock, ledger, store }: GuardSources["runtime"],
   nodeOf: (machine: string) => Promise<NodeView | undefined>,
 ): BuiltinGuard {
   const hasOwnTaint = async (machine: string): Promise<boolean> => {
@@ -35,6 +35,6 @@ export function fenceGuard(
     name: "fence",
     concerns,
     check: (intent) => judge(intent, nodeOf),
-    atGate: (intent) => judge(intent, (machine) => ports.cluster.node(machine, AbortSignal.timeout(gateMs))),
+    atGate: (intent) => judge(intent, (machine) => ports.cluster.node(machine, timeoutOn(clock, gateMs))),
   };
 }

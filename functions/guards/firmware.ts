@@ -1,22 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
-import {
-  type ActIntent,
-  type ActVerb,
-  commandText,
-  type Entry,
-  firmwareUpdateRequested,
-  type GuardSources,
-  hasActed,
-  ifAnswered,
-  ignoreDeviceFailure,
-  isEventOf,
-  lightsout,
-  powerOffRequested,
-  powerRecord,
-  switchesOff,
-  withDeadline,
-} from "#events";
+import { type ActIntent, type ActVerb, commandText, type Entry, firmwareUpdateRequested, type GuardSources, hasActed, ifAnswered, ignoreDeviceFailure, isEventOf, lightsout, powerOffRequested, powerRecord, switchesOff, withDeadline, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { createFlashes } from "../shared/records/firmware.ts";
 import {
@@ -76,7 +60,7 @@ export function firmwareGuard(
 ): BuiltinGuard {
   const flashes = createFlashes(store, () => clock.now());
   const nodeOf = (machine: string): Promise<NodeView | undefined> =>
-    cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);
+    cluster.node(machine, timeoutOn(clock, gateMs)).catch(ignoreDeviceFailure);
 
   /** Reads the BMC's activity, which the power port also records. Returns `undefined` if the BMC does not respond in time. */
   const read = async (intent: ActIntent): Promise<Activity | undefined> => {

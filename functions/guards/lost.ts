@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  type Clock,
   type EventStore,
   type Incident,
   ignoreDeviceFailure,
@@ -7,6 +8,7 @@ import {
   needlessCode,
   readJournal,
   switchesOff,
+  timeoutOn,
 } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isOnTrial } from "../shared/fleet/trials.ts";
@@ -65,6 +67,7 @@ export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
   store: EventStore,
+  clock: Clock,
 ): BuiltinGuard {
   const judge = async (intent: ActIntent, seenToGo: boolean, isFresh: boolean, signal?: AbortSignal): Promise<LossVerdict> => {
     const ignoresStarts = !leadsToCut(intent);
@@ -120,7 +123,7 @@ export function lostGuard(
       }
       const ended = endedBy(await incident(machine), intent);
       if (ended !== undefined) return wait(ended);
-      const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure);
+      const node = await ports.cluster.node(machine, timeoutOn(clock, gateMs)).catch(ignoreDeviceFailure);
       return node && node.ready !== "unknown" ? wait(`Node ${node.name} has come back`) : allow("its Node has not come back");
     },
   };

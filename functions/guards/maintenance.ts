@@ -1,13 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import {
-  type ActIntent,
-  answerOrReason,
-  type GuardSources,
-  ignoreDeviceFailure,
-  maxClockSkewMs,
-  readJournal,
-  rebootLabelled,
-} from "#events";
+import { type ActIntent, answerOrReason, type GuardSources, ignoreDeviceFailure, maxClockSkewMs, readJournal, rebootLabelled, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../shared/rules/acts.ts";
 import { type MaintenanceMark, maintenanceMarks } from "../shared/rules/maintenance.ts";
@@ -93,7 +85,7 @@ export function maintenanceGuard(
     async atGate(intent) {
       if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance"))
         return allow("new maintenance marks do not affect this action");
-      const [mark] = await marksFor(intent, await cluster.node(intent.machine, AbortSignal.timeout(gateMs)).catch(ignoreDeviceFailure));
+      const [mark] = await marksFor(intent, await cluster.node(intent.machine, timeoutOn(clock, gateMs)).catch(ignoreDeviceFailure));
       return mark ? wait(mark.text) : allow("its Node is not marked for maintenance");
     },
   };

@@ -111,7 +111,7 @@ export function createGuards(
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
-    lostGuard(ports, incident, runtime.store),
+    lostGuard(ports, incident, runtime.store, clock),
     // This guard comes after `lost`, because it reuses that guard's reading of the BMC.
     firmwareGuard(ports, runtime),
     fenceGuard(ports, runtime, node),
@@ -174,7 +174,7 @@ export function createGuards(
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
-    quorumGuard({ ...ports, ledger: runtime.ledger, node, reservations, runs, now }),
+    quorumGuard({ ...ports, clock, ledger: runtime.ledger, node, reservations, runs, now }),
     // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ].map((guard) => duringQuorumLoss(guard, ports));

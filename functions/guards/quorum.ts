@@ -1,14 +1,4 @@
-import {
-  type ActIntent,
-  builtinTypeOf,
-  createSlot,
-  onDeviceFailure,
-  powerCycle,
-  powerOffRequested,
-  type Reservations,
-  type Runs,
-  reviveRequested,
-} from "#events";
+import { type ActIntent, builtinTypeOf, createSlot, onDeviceFailure, powerCycle, powerOffRequested, type Reservations, type Runs, reviveRequested, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes/etcd-picture.ts";
 import { hasEtcdFailedToStart } from "../shared/probes/etcd-service.ts";
@@ -112,7 +102,7 @@ export function quorumGuard(options: QuorumOptions): BuiltinGuard {
 async function recoversDeadMember(intent: ActIntent, options: QuorumOptions): Promise<boolean> {
   if (!recovers(intent) || !canAskEtcd(options)) return false;
   const [[own], others] = await Promise.all([
-    askMembers([intent.machine], etcdOf(options), AbortSignal.timeout(askMs / 2)),
+    askMembers([intent.machine], etcdOf(options), timeoutOn(options.clock, askMs / 2)),
     judgeByEtcd(intent, options),
   ]);
   return own?.status === undefined && others.says === "allow";
@@ -153,7 +143,7 @@ async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Ans
     // that this member restores.
     const isDown =
       isConfirmedCorrection(intent) &&
-      (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(onDeviceFailure(false)));
+      (await hasEtcdFailedToStart(intent.machine, options, timeoutOn(options.clock, askMs)).catch(onDeviceFailure(false)));
     return isDown
       ? allow(`its etcd member has not started in this boot, and ${byOperator(intent)} confirmed the machine's name`)
       : undefined;
@@ -175,7 +165,7 @@ async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Ans
 async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<Answer> {
   const { machine } = intent;
   const others = controlPlanesOf(options).filter((name) => name !== machine);
-  const picture = await pictureOf(others.length === 0 ? [machine] : others, etcdOf(options), AbortSignal.timeout(askMs));
+  const picture = await pictureOf(others.length === 0 ? [machine] : others, etcdOf(options), timeoutOn(options.clock, askMs));
   // The member that answers on this machine is the one that goes down, whatever its name.
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);

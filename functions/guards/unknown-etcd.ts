@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure } from "#events";
+import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure, type Clock, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { isNameConfirmed } from "../shared/rules/acts.ts";
@@ -9,11 +9,15 @@ import { type AnswerOrQuestion, allow, ask, wait } from "../shared/rules/verdict
 export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {
   readonly node: (machine: string) => Promise<NodeView | undefined>;
   readonly ledger: { of(machine: string): Promise<LedgerEntry> };
+  readonly clock: Clock;
   readonly now: () => number;
 }
 
 /** A member can fail while its Node stays Ready, so an approval expires. This is long enough for a drain. */
 const yesCountsMs = 30 * 60_000;
+
+/** Enough for a slow BMC with other readers. A silent one must not delay the question for minutes. */
+const bmcMs = 20_000;
 
 const missing = "Lightsout cannot query etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
@@ -50,8 +54,8 @@ function renewed(facts: string, intent: ActIntent, now: number): string {
 /**
  * The known state of a control plane. `changes` gets a new value when the machine was down, was restarted, or has an unfinished command.
  */
-async function stateOf(name: string, { ledger, node, power }: ControlPlaneSources) {
-  const readPower = async () => (await power.of(name).state(AbortSignal.timeout(5000))).state;
+async function stateOf(name: string, { clock, ledger, node, power }: ControlPlaneSources) {
+  const readPower = async () => (await power.of(name).state(timeoutOn(clock, bmcMs))).state;
   const [found, state, { anew, cut, event, partly, want }] = await Promise.all([
     node(name).catch(ignoreDeviceFailure),
     readPower().catch(onDeviceFailure("unknown")),

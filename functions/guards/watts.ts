@@ -1,20 +1,4 @@
-import {
-  type ActIntent,
-  type ActVerb,
-  bucketCopy,
-  cached,
-  createRecords,
-  filterAsync,
-  lastAct,
-  oneAtATime,
-  type PowerSeen,
-  powerRecord,
-  type RuntimeContext,
-  switchesOff,
-  switchesOn,
-  type Watts,
-  wattsKey,
-} from "#events";
+import { type ActIntent, type ActVerb, bucketCopy, cached, createRecords, filterAsync, lastAct, oneAtATime, type PowerSeen, powerRecord, type RuntimeContext, switchesOff, switchesOn, type Watts, wattsKey, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isPreflight, wakesFirst } from "../shared/rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
@@ -92,7 +76,7 @@ export function wattsGuard(
     if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
     // The fleet picture may be older than the power-on, so read the BMC, but only after the run has ended.
     if (await isInUse(share)) return false;
-    const { state, seems = state } = await power.of(share.machine).state(AbortSignal.timeout(askMs));
+    const { state, seems = state } = await power.of(share.machine).state(timeoutOn(clock, askMs));
     return seems === "off";
   };
   const dropNeedless = cached(
@@ -114,7 +98,7 @@ export function wattsGuard(
     if ((await powerRecord.inPicture(picture, machine))?.state !== "on") return false;
     const status = await power
       .of(machine)
-      .state(AbortSignal.timeout(askMs))
+      .state(timeoutOn(clock, askMs))
       .catch(() => undefined);
     return status?.state === "on";
   };

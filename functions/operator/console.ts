@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { ConsoleApi, OperatorApi } from "#adapters/operator/port.ts";
 import type { SerialConsole } from "#adapters/power/port.ts";
-import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError } from "#events";
+import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError, timeoutOn } from "#events";
 import { type ConsoleOf, openInsteadOfRecorder } from "../monitoring/crashes/console-sharing.ts";
 import { readCrashes } from "../monitoring/crashes/records.ts";
 import type { Ports } from "../shared/define/define.ts";
@@ -48,7 +48,7 @@ export function createConsoles(
     async eventLog(machine, limit) {
       inventory.machine(machine);
       try {
-        return await power.of(machine, "to-show").eventLog({ limit }, AbortSignal.timeout(patienceMs));
+        return await power.of(machine, "to-show").eventLog({ limit }, timeoutOn(clock, patienceMs));
       } catch (error) {
         throw error instanceof UnsupportedError
           ? lacks(machine, "the event log", `See what Lightsout knows: lightsout why ${machine}`)
@@ -72,7 +72,7 @@ export function createConsoles(
         writable.delete(id);
         listener.ended(why);
       };
-      const connect = (): Promise<SerialConsole> => open({ ...listener, ended }, { takeOver, signal: AbortSignal.timeout(patienceMs) });
+      const connect = (): Promise<SerialConsole> => open({ ...listener, ended }, { takeOver, signal: timeoutOn(clock, patienceMs) });
       const serial = await (inventory.machine(machine).recordConsole
         ? openInsteadOfRecorder({ clock, store }, machine, connect)
         : connect());

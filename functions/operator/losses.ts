@@ -1,5 +1,5 @@
 import type { Diagnosis, LostMachine, Outage } from "#adapters/operator/port.ts";
-import { createRuns, createStorms, type RunSummary } from "#events";
+import { createRuns, createStorms, type RunSummary, timeoutOn } from "#events";
 import { fromPicture, readCutOff, readOutage } from "../recovery/controllers/outage.ts";
 import { readDiagnosed } from "../repair/controllers/diagnosis/diagnoses.ts";
 import { nothingAnswers } from "../shared/rules/journals.ts";
@@ -21,7 +21,7 @@ export const waitsInVain = (run: RunSummary, diagnosis: Diagnosis | undefined): 
  */
 export async function readLosses({ limits, runtime, ports }: FleetSources & { readonly limits: StormLimits }): Promise<Outage> {
   const seen = ports.cluster.seen();
-  const nodes = seen?.reachable ? seen.nodes : await ports.cluster.nodes(AbortSignal.timeout(clusterMs));
+  const nodes = seen?.reachable ? seen.nodes : await ports.cluster.nodes(timeoutOn(runtime.clock, clusterMs));
   const sources = await fromPicture(runtime, ports.inventory);
   const runs = createRuns(sources.store);
   const [outage, cutOff] = await Promise.all([readOutage(nodes, sources), readCutOff(nodes, sources, limits)]);

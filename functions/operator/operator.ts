@@ -1,34 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
-import {
-  type AttentionEntry,
-  acceptedTypes,
-  type Bucket,
-  builtinTypeOf,
-  definitionOf,
-  type Entry,
-  encodeToken,
-  explain,
-  type FunctionSpec,
-  finishedRunNames,
-  type Guard,
-  LightsoutError,
-  machineIdentified,
-  planEvent,
-  quorumLost,
-  type RunSummary,
-  type RuntimeContext,
-  readJournal,
-  shareReadings,
-  summaryFromJournal,
-  type Titled,
-  unknownEvent,
-  validEvent,
-  type Worker,
-  waitsFor,
-  withTitle,
-} from "#events";
+import { type AttentionEntry, acceptedTypes, type Bucket, builtinTypeOf, definitionOf, type Entry, encodeToken, explain, type FunctionSpec, finishedRunNames, type Guard, LightsoutError, machineIdentified, planEvent, quorumLost, type RunSummary, type RuntimeContext, readJournal, shareReadings, summaryFromJournal, type Titled, unknownEvent, validEvent, type Worker, waitsFor, withTitle, onClock, timeoutOn } from "#events";
 import { readReports } from "../gpus/probes/report.ts";
 import type { ConsoleOf } from "../monitoring/crashes/console-sharing.ts";
 import { clearOutages, readReport } from "../monitoring/outages/report.ts";
@@ -172,10 +145,10 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     clearOutages: (machine) => clearOutages(sources, machine),
     capacity: (only) => viewCapacity(runtime, ports, only),
     baseline: (machine) =>
-      createBaselines({ clock: runtime.clock, store: runtime.store, ports }).view(machine, AbortSignal.timeout(60_000)),
+      createBaselines({ clock: runtime.clock, store: runtime.store, ports }).view(machine, timeoutOn(runtime.clock, 60_000)),
     gpus: (filter) => listGpus(runtime, ports, filter),
-    whyPod: (pod) => explainPod(pod, ports),
-    vendorReports: (machine, now) => readReports(machine, now, ports),
+    whyPod: (pod) => explainPod(pod, ports, timeoutOn(runtime.clock, patienceMs)),
+    vendorReports: (machine, now) => readReports(machine, now, ports, onClock(runtime.clock)),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
     feed: createEventFeed(runtime),
@@ -197,7 +170,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const withDetails = async (plan: PlannedRun): Promise<PlannedRun> => {
       const rollout = rollouts.planned(plan);
       if (rollout) return { ...plan, rollout };
-      return ports.inventory.has(key) && !specOf(plan)?.own ? withDrainedPods(plan, key, ports) : plan;
+      return ports.inventory.has(key) && !specOf(plan)?.own ? withDrainedPods(plan, key, ports, runtime.clock) : plan;
     };
     const plans = await Promise.all((await planEvent(runtime, incoming)).map(withDetails));
     const switches = ({ function: id }: PlannedRun) =>
@@ -254,13 +227,13 @@ const patienceMs = 20_000;
 /** Blinks a machine's locator light and records who asked. This is not an action: it needs no permit, and no guard checks it. */
 const identifyOver =
   (
-    { bus, site }: Pick<RuntimeContext, "bus" | "site">,
+    { bus, clock, site }: Pick<RuntimeContext, "bus" | "clock" | "site">,
     { inventory, power }: Pick<Ports, "inventory" | "power">,
     ingress: string,
   ): OperatorApi["identify"] =>
   async (name, seconds, by) => {
     const machine = inventory.machine(name).name;
-    await power.of(machine).identify(seconds, AbortSignal.timeout(patienceMs));
+    await power.of(machine).identify(seconds, timeoutOn(clock, patienceMs));
     await bus.publish(
       machineIdentified,
       { machine, seconds, by },

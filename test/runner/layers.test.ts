@@ -8,6 +8,10 @@ test("every file in events/ and functions/ follows the layers", () => {
   expect(sources.flatMap((file) => findLayerErrors(file, read(file)))).toEqual([]);
 });
 
+test("events/ and functions/ use timeoutOn or withTimeout, because AbortSignal.timeout ignores fake time", () => {
+  expect(sources.filter((file) => read(file).includes("AbortSignal.timeout"))).toEqual(["events/util/clock.ts"]);
+});
+
 test("every layer has files", () => {
   expect(layers.filter((layer) => !sources.some((file) => file.startsWith(layer)))).toEqual([]);
 });

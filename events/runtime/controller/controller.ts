@@ -1,3 +1,4 @@
+import { onClock } from "../../util/time-limits.ts";
 import type { ProblemSource } from "../../problems/problem.ts";
 import type { Stop } from "../../store/store.ts";
 import type { Clock } from "../../util/clock.ts";
@@ -106,12 +107,12 @@ export function runController(runtime: ControllerRuntime, controller: Controller
   const monitor = createMonitor(runtime, controller);
   let isWoken = false;
   const context: ControllerContext = {
-    signal: control.signal,
+    signal: onClock(clock, control.signal),
     wake(): void {
       isWoken = true;
       control.wake();
     },
-    track: (key, work) => monitor.run(key, ({ signal }) => work(signal)).catch(() => undefined),
+    track: (key, work) => monitor.run(key, ({ signal }) => work(onClock(clock, signal))).catch(() => undefined),
   };
   const hooks = createHooks(runtime, controller, context);
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, control.signal).catch(() => undefined);
@@ -208,7 +209,7 @@ function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }:
     };
     await forEachConcurrently(items, atOnce, attempt, signal);
   };
-  return { signal, wake, track, progress, fail, each };
+  return { signal: onClock(clock, signal), wake, track, progress, fail, each };
 }
 
 /** Starts and ends a controller's `watch` and `lead`. */

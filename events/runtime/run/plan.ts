@@ -1,3 +1,4 @@
+import { onClock } from "../../util/time-limits.ts";
 import { validEvent } from "../../bus/bus.ts";
 import { extendChain } from "../../bus/chain.ts";
 import type { Incoming } from "../../catalogue/define-event.ts";
@@ -69,7 +70,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   });
   const steps: PlannedStep[] = [];
   const held: string[] = [];
-  const signal = new AbortController().signal;
+  const signal = onClock(runtime.clock);
   let acted = false;
   let isNeedless = false;
   /** The machines that the plan would have powered on by now. In fact they are still off, and do not respond. */

@@ -1,3 +1,4 @@
+import { eitherSignal } from "../../util/time-limits.ts";
 import { type StoredEvent, validEvent } from "../../bus/bus.ts";
 import type { EventDefinition } from "../../catalogue/define-event.ts";
 import { shadowsBuiltin } from "../../catalogue/shadowing.ts";
@@ -262,7 +263,7 @@ async function withAttempts<Result>(
   let tries = failed;
   const tryOnce = (signal: AbortSignal) => {
     const nextWake = runtime.clock.now() + timeoutMs;
-    return work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal));
+    return work(halt ? eitherSignal(signal, halt) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal));
   };
   for (;;) {
     control.boundary();

@@ -1,5 +1,5 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
-import { explain, type Gpu, type GpuFault, type GpuSign, harmless } from "#events";
+import { explain, type Gpu, type GpuFault, type GpuSign, harmless, withTimeout } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { causeOf, judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
 import { levelNames } from "../../shared/rules/ladder.ts";
@@ -21,19 +21,19 @@ const section = (title: string, lines: readonly string[]) => [
 ];
 
 /** Implements `OperatorApi.vendorReports`. */
-export async function readReports(name: string, now: boolean, ports: Reporting): Promise<readonly VendorReport[]> {
+export async function readReports(name: string, now: boolean, ports: Reporting, signal: AbortSignal): Promise<readonly VendorReport[]> {
   const machine = ports.inventory.machine(name).name;
   const kept = now ? [] : await ports.gpuRepairs.reports(machine);
-  return kept.length > 0 ? kept : [await writeReport(machine, "Generated on request", ports)];
+  return kept.length > 0 ? kept : [await writeReport(machine, "Generated on request", ports, signal)];
 }
 
 /**
  * Writes the report that a vendor asks for: the machine, its GPUs by serial, their faults with times, the repairs that were tried, and the
  * BMC's event log.
  */
-export async function writeReport(machine: string, summary: string, ports: Reporting): Promise<VendorReport> {
+export async function writeReport(machine: string, summary: string, ports: Reporting, outer: AbortSignal): Promise<VendorReport> {
   const { serial, uuid } = ports.inventory.machine(machine);
-  const signal = AbortSignal.timeout(patienceMs);
+  const signal = withTimeout(outer, patienceMs);
   const orWhyNot = (read: () => Promise<string[]>) => read().catch((error: unknown) => [`not read: ${explain(error)}`]);
   const [{ driver, faults, gpus }, system, log] = await Promise.all([
     ports.gpus.of(machine),

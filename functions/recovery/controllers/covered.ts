@@ -1,6 +1,6 @@
 import { type Cluster, hasEnded, workloadsOn } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { RuntimeContext } from "#events";
+import { type RuntimeContext, timeoutOn } from "#events";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;
@@ -17,7 +17,7 @@ export function createIsCovered(
 ): (machine: string) => Promise<boolean> {
   const answers = new Map<string, { readonly at: number; readonly covered: boolean }>();
   async function ask(machine: string): Promise<boolean> {
-    const signal = AbortSignal.timeout(5000);
+    const signal = timeoutOn(clock, 5000);
     const pods = (await cluster.pods(machine, signal)).filter((pod) => !hasEnded(pod));
     if (pods.some(({ irreplaceable }) => irreplaceable === "pet")) return false;
     // A recovery removes the machine's pods, so the workloads that the incident has recorded count too.

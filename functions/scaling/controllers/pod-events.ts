@@ -1,5 +1,5 @@
 import type { Scheduling } from "#adapters/scheduling/port.ts";
-import { explain, forEachConcurrently, type RuntimeContext } from "#events";
+import { explain, forEachConcurrently, type RuntimeContext, timeoutOn } from "#events";
 import type { Fleet } from "../../shared/fleet/fleet.ts";
 import { arrivalText, readyAt, startOf } from "../planner/arrival.ts";
 import type { Plan } from "../planner/up.ts";
@@ -38,7 +38,7 @@ export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "
   const tell = async ({ message, pod, run }: Notice): Promise<void> => {
     if (refusedAt.has(namespaceOf(pod))) return;
     const event = { id: run, reason: "MachineWaking", message };
-    if (await scheduling.tellPod(pod, event, AbortSignal.timeout(timeoutMs))) told.set(run, (told.get(run) ?? new Set<string>()).add(pod));
+    if (await scheduling.tellPod(pod, event, timeoutOn(clock, timeoutMs))) told.set(run, (told.get(run) ?? new Set<string>()).add(pod));
     else refusedAt.set(namespaceOf(pod), clock.mono());
   };
 

@@ -1,5 +1,5 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
-import { type Act, DeviceError, ignoreDeviceFailure, type Observation, type Permit } from "#events";
+import { type Act, DeviceError, ignoreDeviceFailure, type Observation, type Permit, withTimeout } from "#events";
 import type { Ports } from "../define/define.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
 import { gracefulOff } from "./power.ts";
@@ -48,7 +48,7 @@ interface Begun {
  */
 export async function begun(machine: string, receipt: TalosReceipt, { talos }: Ports, permit: Permit): Promise<Begun> {
   if (receipt.actor === undefined) return { answer: receipt.answer, isTakenOver: false };
-  const listening = AbortSignal.any([permit.signal, AbortSignal.timeout(listenMs)]);
+  const listening = withTimeout(permit.signal, listenMs);
   const end = await talos.of(machine).follow(receipt.actor, listening).catch(ignoreDeviceFailure);
   const answer = end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
   return end?.end === "canceled" ? { answer: `${answer}; ${takenOver}`, isTakenOver: true } : { answer, isTakenOver: false };

@@ -1,15 +1,5 @@
 import type { RollbackSources } from "#adapters/os/port.ts";
-import {
-  builtinTypeOf,
-  createRuns,
-  type Entry,
-  hasActed,
-  ignoreDeviceFailure,
-  type RunSummary,
-  type RuntimeContext,
-  readJournal,
-  upgradeRequested,
-} from "#events";
+import { builtinTypeOf, createRuns, type Entry, hasActed, ignoreDeviceFailure, type RunSummary, type RuntimeContext, readJournal, upgradeRequested, timeoutOn } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { readBootFailure } from "../../shared/probes/boot-failure.ts";
 import { bootIdIn, targetIn } from "../../shared/rules/journals.ts";
@@ -44,9 +34,9 @@ export function lateRollbacks(
       return undefined;
     },
     async explain(machine, { running, wanted = "the new version" }) {
-      const uptimeMs = await ports.talos.of(machine).uptimeMs(AbortSignal.timeout(readMs)).catch(ignoreDeviceFailure);
+      const uptimeMs = await ports.talos.of(machine).uptimeMs(timeoutOn(clock, readMs)).catch(ignoreDeviceFailure);
       if (uptimeMs !== undefined && uptimeMs < loggedMs) await clock.sleep(loggedMs - uptimeMs);
-      const cause = await readBootFailure(machine, ports, AbortSignal.timeout(readMs)).catch(ignoreDeviceFailure);
+      const cause = await readBootFailure(machine, ports, timeoutOn(clock, readMs)).catch(ignoreDeviceFailure);
       const reason = `Talos rolled back to ${running} after the upgrade had ended: ${wanted} did not come up${cause ? ` (${cause})` : ""}`;
       const upgrades = new Set((await upgradesOf(machine)).map(({ run }) => run));
       await ledger.change(machine, (now) =>

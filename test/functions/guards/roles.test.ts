@@ -134,7 +134,7 @@ test("the role of a machine is unknown while the cluster does not answer", async
   const { ledger, reservations } = rig.runtime;
   rig.world.api.reachable = false;
   const node = (machine: string) => cluster.node(machine);
-  const { check } = quorumGuard({ ...rig.ports, ledger, node, reservations, runs: rig.worker.runs, now: rig.clock.now });
+  const { check } = quorumGuard({ ...rig.ports, clock: rig.clock, ledger, node, reservations, runs: rig.worker.runs, now: rig.clock.now });
   const intent = (verb: "force-off" | "power-on") =>
     ({ machine: "gpu-02", verb, function: powerCycle, event: { data: {} } }) as unknown as ActIntent;
   await expect(check(intent("force-off"))).rejects.toThrow("connection refused");

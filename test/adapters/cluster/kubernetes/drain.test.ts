@@ -1,3 +1,4 @@
+import { systemClock } from "#events";
 import { expect, test } from "vitest";
 import { withDrainedPods } from "#functions/operator/planned-drain.ts";
 import { createRack, owner, until } from "./rack.ts";
@@ -87,9 +88,7 @@ test("keeps a pod that is marked as not safe to evict, as its plan says", async 
   const annotations = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" };
   api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
   api.addPod({ name: "web", node: "w1", annotations });
-  const plan = await withDrainedPods({ function: "power-cycle", steps: [{ step: "drain", what: "" }] }, "m1", {
-    cluster,
-  });
+  const plan = await withDrainedPods({ function: "power-cycle", steps: [{ step: "drain", what: "" }] }, "m1", { cluster }, systemClock);
   expect(plan.steps[0]?.says).toBe("no pods to evict; cannot move default/training, default/web");
   expect(await cluster.drain("m1", { deadlineMs: enough })).toMatchObject({
     evicted: [],
