@@ -1,6 +1,23 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
-import { type ActIntent, type ActVerb, commandText, type Entry, firmwareUpdateRequested, type GuardSources, hasActed, ifAnswered, ignoreDeviceFailure, isEventOf, lightsout, powerOffRequested, powerRecord, switchesOff, withDeadline, timeoutOn } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  commandText,
+  type Entry,
+  firmwareUpdateRequested,
+  type GuardSources,
+  hasActed,
+  ifAnswered,
+  ignoreDeviceFailure,
+  isEventOf,
+  lightsout,
+  powerOffRequested,
+  powerRecord,
+  switchesOff,
+  timeoutOn,
+  withDeadline,
+} from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { createFlashes } from "../shared/records/firmware.ts";
 import {

@@ -1,5 +1,14 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, answerOrReason, type GuardSources, ignoreDeviceFailure, maxClockSkewMs, readJournal, rebootLabelled, timeoutOn } from "#events";
+import {
+  type ActIntent,
+  answerOrReason,
+  type GuardSources,
+  ignoreDeviceFailure,
+  maxClockSkewMs,
+  readJournal,
+  rebootLabelled,
+  timeoutOn,
+} from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../shared/rules/acts.ts";
 import { type MaintenanceMark, maintenanceMarks } from "../shared/rules/maintenance.ts";

@@ -1,4 +1,15 @@
-import { type ActIntent, builtinTypeOf, createSlot, onDeviceFailure, powerCycle, powerOffRequested, type Reservations, type Runs, reviveRequested, timeoutOn } from "#events";
+import {
+  type ActIntent,
+  builtinTypeOf,
+  createSlot,
+  onDeviceFailure,
+  powerCycle,
+  powerOffRequested,
+  type Reservations,
+  type Runs,
+  reviveRequested,
+  timeoutOn,
+} from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { askMembers, canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes/etcd-picture.ts";
 import { hasEtcdFailedToStart } from "../shared/probes/etcd-service.ts";

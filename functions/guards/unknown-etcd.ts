@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure, type Clock, timeoutOn } from "#events";
+import { type ActIntent, type Clock, ignoreDeviceFailure, type LedgerEntry, listed, onDeviceFailure, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { isNameConfirmed } from "../shared/rules/acts.ts";

@@ -1,4 +1,21 @@
-import { type ActIntent, type ActVerb, bucketCopy, cached, createRecords, filterAsync, lastAct, oneAtATime, type PowerSeen, powerRecord, type RuntimeContext, switchesOff, switchesOn, type Watts, wattsKey, timeoutOn } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  bucketCopy,
+  cached,
+  createRecords,
+  filterAsync,
+  lastAct,
+  oneAtATime,
+  type PowerSeen,
+  powerRecord,
+  type RuntimeContext,
+  switchesOff,
+  switchesOn,
+  timeoutOn,
+  type Watts,
+  wattsKey,
+} from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isPreflight, wakesFirst } from "../shared/rules/acts.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";

@@ -164,7 +164,11 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
 }
 
 /** Why a machine does or does not wake for a pod. Asks the cluster only about a pod that is not seen pending. Throws LO_UNKNOWN_POD. */
-export async function explainPod(name: string, ports: Pick<Ports, "capacity" | "policy" | "scheduling">, signal: AbortSignal): Promise<WhyPod> {
+export async function explainPod(
+  name: string,
+  ports: Pick<Ports, "capacity" | "policy" | "scheduling">,
+  signal: AbortSignal,
+): Promise<WhyPod> {
   const says = (reason: WhyPod["reason"], answer: string) => ({ pod: name, reason, answer, others: [] });
   if (ports.policy.scale.size === 0) return says("unwatched", "No pool has scale: in lightsout.yaml, so no pod wakes a machine");
   const fleet = await ports.capacity.fleet();

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { ConsoleApi, OperatorApi } from "#adapters/operator/port.ts";
 import type { SerialConsole } from "#adapters/power/port.ts";
-import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError, timeoutOn } from "#events";
+import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, timeoutOn, UnsupportedError } from "#events";
 import { type ConsoleOf, openInsteadOfRecorder } from "../monitoring/crashes/console-sharing.ts";
 import { readCrashes } from "../monitoring/crashes/records.ts";
 import type { Ports } from "../shared/define/define.ts";

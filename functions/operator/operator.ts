@@ -1,7 +1,36 @@
 import { randomUUID } from "node:crypto";
 import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
-import { type AttentionEntry, acceptedTypes, type Bucket, builtinTypeOf, definitionOf, type Entry, encodeToken, explain, type FunctionSpec, finishedRunNames, type Guard, LightsoutError, machineIdentified, planEvent, quorumLost, type RunSummary, type RuntimeContext, readJournal, shareReadings, summaryFromJournal, type Titled, unknownEvent, validEvent, type Worker, waitsFor, withTitle, onClock, timeoutOn } from "#events";
+import {
+  type AttentionEntry,
+  acceptedTypes,
+  type Bucket,
+  builtinTypeOf,
+  definitionOf,
+  type Entry,
+  encodeToken,
+  explain,
+  type FunctionSpec,
+  finishedRunNames,
+  type Guard,
+  LightsoutError,
+  machineIdentified,
+  onClock,
+  planEvent,
+  quorumLost,
+  type RunSummary,
+  type RuntimeContext,
+  readJournal,
+  shareReadings,
+  summaryFromJournal,
+  type Titled,
+  timeoutOn,
+  unknownEvent,
+  validEvent,
+  type Worker,
+  waitsFor,
+  withTitle,
+} from "#events";
 import { readReports } from "../gpus/probes/report.ts";
 import type { ConsoleOf } from "../monitoring/crashes/console-sharing.ts";
 import { clearOutages, readReport } from "../monitoring/outages/report.ts";

@@ -1,6 +1,6 @@
 import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { explain, listed, type Clock, timeoutOn } from "#events";
+import { type Clock, explain, listed, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 
 const timeoutMs = 5000;
@@ -14,7 +14,12 @@ function drainText(pods: readonly PodView[]): string {
 }
 
 /** Adds the pod names to the drain step of a built-in function's plan. Planning does not execute that step, so the pods are read here. */
-export async function withDrainedPods(plan: PlannedRun, machine: string, { cluster }: Pick<Ports, "cluster">, clock: Clock): Promise<PlannedRun> {
+export async function withDrainedPods(
+  plan: PlannedRun,
+  machine: string,
+  { cluster }: Pick<Ports, "cluster">,
+  clock: Clock,
+): Promise<PlannedRun> {
   const drain = plan.steps.find(({ step }) => step === "drain" || step.endsWith(": drain"));
   if (!drain) return plan;
   const says = await cluster

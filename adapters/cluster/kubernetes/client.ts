@@ -17,6 +17,9 @@ const maxPages = 2000;
 /** Largest response read, in bytes. 500 Nodes have about ten million. Parsing blocks this process. */
 const maxBytes = 32 * 1024 * 1024;
 
+/** A write may take this many times as long as a read: 35 s by default, because the API waits up to 30 s for an admission webhook. */
+const writeFactor = 3.5;
+
 /** For large collections. */
 export interface ListOptions {
   /** Replaces each object as soon as its page is read, so that the whole collection is never in memory. */
@@ -52,7 +55,7 @@ export interface KubeClient {
 /**
  * Authenticates as the kubeconfig says (client certificates, tokens, exec plugins).
  *
- * @param timeoutMs for one request with its response; default 10 s. A list with all its pages may take six times as long
+ * @param timeoutMs for one read with its response; default 10 s. A list with all its pages may take six times as long
  */
 export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock: Clock; timeoutMs?: number }): KubeClient {
   const { clock, timeoutMs: requestMs = 10_000 } = options;
@@ -99,32 +102,33 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     const payload = Buffer.from(JSON.stringify(call.body ?? {}));
     const gated = gatedBody(payload, call.gate);
     const write = call.method !== "GET";
-    try {
-      return await withTimeout(call.signal, async (signal) => {
-        const { credentials, dispatcher, headers, server } = await logIn(call, signal);
-        // JSON is valid YAML, and not every version of Kubernetes accepts another media type for server-side apply.
-        const patch = call.patch === "apply" ? "application/apply-patch+yaml" : "application/merge-patch+json";
-        const type = call.method === "PATCH" ? patch : "application/json";
-        const sent = send(server + call.path, {
-          method: call.method,
-          headers: {
-            ...headers,
-            accept: "application/json",
-            ...(write ? { "content-type": type, "content-length": String(payload.length) } : {}),
-          },
-          ...(write ? { body: gated.stream() } : {}),
-          signal,
-          dispatcher,
-        });
-        const answer = await traced(`kubernetes ${call.method} ${call.path}`, sent, ({ statusCode }) => statusCode);
-        if (answer.statusCode === 401) credentials.refused();
-        const text = (await readAll(maxBytes, answer.body)).toString("utf8");
-        const body = jsonOf(text);
-        if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers, clock));
-        if (body === undefined) throw protocolError(call, text);
-        for (const warning of [answer.headers.warning ?? []].flat()) call.onWarning?.(warning);
-        return { body, date: answer.headers.date };
+    const request = async (signal: AbortSignal): Promise<{ body: unknown; date: unknown }> => {
+      const { credentials, dispatcher, headers, server } = await logIn(call, signal);
+      // JSON is valid YAML, and not every version of Kubernetes accepts another media type for server-side apply.
+      const patch = call.patch === "apply" ? "application/apply-patch+yaml" : "application/merge-patch+json";
+      const type = call.method === "PATCH" ? patch : "application/json";
+      const sent = send(server + call.path, {
+        method: call.method,
+        headers: {
+          ...headers,
+          accept: "application/json",
+          ...(write ? { "content-type": type, "content-length": String(payload.length) } : {}),
+        },
+        ...(write ? { body: gated.stream() } : {}),
+        signal,
+        dispatcher,
       });
+      const answer = await traced(`kubernetes ${call.method} ${call.path}`, sent, ({ statusCode }) => statusCode);
+      if (answer.statusCode === 401) credentials.refused();
+      const text = (await readAll(maxBytes, answer.body)).toString("utf8");
+      const body = jsonOf(text);
+      if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers, clock));
+      if (body === undefined) throw protocolError(call, text);
+      for (const warning of [answer.headers.warning ?? []].flat()) call.onWarning?.(warning);
+      return { body, date: answer.headers.date };
+    };
+    try {
+      return await withTimeout(call.signal, request, write ? writeFactor * requestMs : requestMs);
     } catch (error) {
       gated.throwIfRefused();
       throw transportError(call, error, write && gated.wasSent());

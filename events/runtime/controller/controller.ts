@@ -1,9 +1,9 @@
-import { onClock } from "../../util/time-limits.ts";
 import type { ProblemSource } from "../../problems/problem.ts";
 import type { Stop } from "../../store/store.ts";
 import type { Clock } from "../../util/clock.ts";
 import { explain } from "../../util/errors.ts";
 import { createPause, forEachConcurrently, jittered } from "../../util/loops.ts";
+import { onClock } from "../../util/time-limits.ts";
 import type { RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./health.ts";

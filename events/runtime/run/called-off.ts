@@ -22,7 +22,8 @@ interface Uncordoning {
 
 const step = "call it off";
 const attempts = 6;
-const attemptMs = 15_000;
+/** Enough for a read, and a write that waits for an admission webhook. */
+const attemptMs = 50_000;
 const pauseMs = 10_000;
 
 /** The end of a run whose restart is not needed. */

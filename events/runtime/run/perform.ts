@@ -48,7 +48,7 @@ export async function perform(
 ): Promise<Performed> {
   const { spec, name } = context;
   const { intent, limits, observed } = about;
-  const gate = createGate(context, intent, observed);
+  const gate = createGate(context, intent, observed, laterDeadlineMs(act, limits));
   const isEarly = spec.apiVersion ? spec.apiVersion === 1 : spec.gatesEarly === true || leavesGateUnawaited(String(act.perform));
   const prepareMs = isEarly ? undefined : limits.prepareMs;
   let permit: Permit | undefined;
@@ -139,6 +139,13 @@ export const gateDeadlineMs = 5000;
 /** When a request is sent, the freeze, holds, desired power and ownership must have been read at most this long ago. */
 export const gateFreshMs = 1000;
 
+/**
+ * Replaces `gateDeadlineMs` for an act's further requests. A boot override may need several writes, and a cordon is written again after a conflict.
+ * Both are harmless if repeated, so on a slow device they may use the act's whole timeout, which `settle` covers.
+ */
+const laterDeadlineMs = ({ verb }: Act, { prepareMs, timeoutMs }: ActLimits): number =>
+  prepareMs !== undefined && (verb === "boot-once" || verb === "cordon") ? Math.max(timeoutMs, gateDeadlineMs) : gateDeadlineMs;
+
 /** A point in time on the monotonic clock and on the wall clock. */
 interface Moment {
   readonly mono: number;
@@ -169,7 +176,7 @@ export interface Gate {
   readonly since: number | undefined;
 }
 
-function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>, observed: Observation): Gate {
+function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>, observed: Observation, laterMs: number): Gate {
   const { control, journal, runtime } = context;
   const { clock } = runtime;
   const { machine, step, verb } = intent;
@@ -188,10 +195,11 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
   };
   const moment = (): Moment => ({ mono: clock.mono(), wall: clock.now() });
   const age = (from: Moment): number => Math.max(clock.mono() - from.mono, clock.now() - from.wall);
+  const deadlineMs = (): number => (passed ? laterMs : gateDeadlineMs);
   const tooLate = (from: Moment): string | undefined => {
     if (over) return "the action has already ended";
     if (control.signal.aborted) return "this instance no longer owns the run";
-    if (age(from) > gateDeadlineMs) return `${humanDuration(age(from))} have passed since the action was recorded`;
+    if (age(from) > deadlineMs()) return `${humanDuration(age(from))} have passed since the action was recorded`;
     return clock.now() - from.wall < -1000 ? "the system clock was set back after the action was recorded" : undefined;
   };
 
@@ -213,7 +221,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
     since ??= moment();
     for (;;) {
       const reading = moment();
-      const why = await withinTime(context, Math.max(0, gateDeadlineMs - age(since)), objection).catch((error: unknown) => {
+      const why = await withinTime(context, Math.max(0, deadlineMs() - age(since)), objection).catch((error: unknown) => {
         throw close(
           "late",
           tooLate(since ?? reading) ?? `could not check in the event store whether the action is still allowed: ${explain(error)}`,

@@ -1,4 +1,3 @@
-import { onClock } from "../../util/time-limits.ts";
 import { validEvent } from "../../bus/bus.ts";
 import { extendChain } from "../../bus/chain.ts";
 import type { Incoming } from "../../catalogue/define-event.ts";
@@ -9,6 +8,7 @@ import { switchesOn } from "../../runs/permit.ts";
 import { powerOffMethods, type StepTitle, stepTitle } from "../../runs/step-titles.ts";
 import { humanDuration, milliseconds } from "../../util/duration.ts";
 import { explain, RefusedError } from "../../util/errors.ts";
+import { onClock } from "../../util/time-limits.ts";
 import type { RuntimeContext } from "../context.ts";
 import type { FunctionStep } from "../function-step.ts";
 import { eventFor } from "../provenance.ts";

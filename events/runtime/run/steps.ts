@@ -1,4 +1,3 @@
-import { eitherSignal } from "../../util/time-limits.ts";
 import { type StoredEvent, validEvent } from "../../bus/bus.ts";
 import type { EventDefinition } from "../../catalogue/define-event.ts";
 import { shadowsBuiltin } from "../../catalogue/shadowing.ts";
@@ -9,6 +8,7 @@ import { isAdded } from "../../runs/restarts.ts";
 import { milliseconds } from "../../util/duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../util/errors.ts";
 import type { Json } from "../../util/json.ts";
+import { eitherSignal } from "../../util/time-limits.ts";
 import { elapsedSince } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";

@@ -1,5 +1,5 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
-import { explain, onDeviceFailure, RefusedError, withTimeout } from "#events";
+import { explain, onDeviceFailure, RefusedError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
@@ -10,7 +10,6 @@ type Looking = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "o
 
 /** The meter of an outlet that is off shows less than this. */
 const leakWatts = 1;
-const clusterMs = 5000;
 
 /** The other nodes that are Ready now. */
 export async function servingNodes(
@@ -27,10 +26,8 @@ export async function servingNodes(
 export type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 export async function lookBeforeCut(machine: string, ports: Looking, signal: AbortSignal): Promise<BeforeCut> {
-  // An unreachable cluster must not use up the action's timeout.
-  const soon = withTimeout(signal, clusterMs);
   const [others, ...watts] = await Promise.all([
-    servingNodes(machine, ports, soon).catch(onDeviceFailure(null)),
+    servingNodes(machine, ports, signal).catch(onDeviceFailure(null)),
     ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(onDeviceFailure(0))),
   ]);
   return { others, draws: others !== null && watts.every((one = 0) => one >= leakWatts) };

@@ -7,8 +7,8 @@ import type { PublicPorts } from "../define/define.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth, talosFault } from "../rules/talos-health.ts";
 
-/** Talos does not respond to an etcd call while etcd is down, and the probe of a waiting run has only five seconds in total. */
-const etcdTimeoutMs = 3000;
+/** Talos does not respond to an etcd call while etcd is down. */
+const etcdTimeoutMs = 10_000;
 
 /** The services that must be running. Other services may finish or be skipped. */
 const mustRun = ["containerd", "cri", "kubelet", "etcd"];

@@ -68,7 +68,9 @@ export function bootOnce(machine: string, { target, uri, used }: NextBoot, ports
       readBack = (await ports.power.of(machine).bootOnce(permit, target, uri)).answer;
       return readBack;
     },
-    settle: "30s",
+    // An image and its override take up to four writes, and each is read back.
+    timeout: "60s",
+    settle: "70s",
     undo,
     ...(target === "none" ? {} : { leaves: { kind: "boot-override" as const, machine, undo } }),
   };

@@ -2,7 +2,7 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import { type Act, compareIdentity, DeviceError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { judgeServing, type ServingAnswer } from "../rules/kubelet-certificates.ts";
-import { asRefusal } from "./steps.ts";
+import { asRefusal, clusterWriteTimes } from "./steps.ts";
 
 type MayBeOff = () => boolean | Promise<boolean>;
 
@@ -94,7 +94,7 @@ function approval(machine: string, uid: string, ports: Ports): Act {
         throw asRefusal(error);
       }
     },
-    settle: "30s",
+    ...clusterWriteTimes,
     patient: true,
     undo: "nothing: Kubernetes cannot revoke a certificate, it expires by itself",
   };

@@ -1,5 +1,5 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
-import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
+import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
@@ -101,7 +101,7 @@ export async function switchOutletsOff(
   };
   const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
   const unsure = await step.read("which of them only seem off", async (signal) =>
-    (await outletStates(machine, ports, withTimeout(signal, 10_000))).flatMap(({ name, seems }) => (seems ? name : [])),
+    (await outletStates(machine, ports, signal)).flatMap(({ name, seems }) => (seems ? name : [])),
   );
   for (const name of names) {
     if (unsure.includes(name)) {
@@ -166,7 +166,7 @@ export async function restoreMains(
 function isCutAndUnreadable(machine: string, name: string, step: Step, ports: Feeding, as: string): Promise<boolean> {
   return step.read(`see whether ${name} is unreadable before it is ${as}`, async (signal) => {
     if (!step.left("no-mains")?.outlets?.includes(name)) return false;
-    return (await outletStates(machine, ports, withTimeout(signal, 10_000))).some((one) => one.name === name && one.state === "unknown");
+    return (await outletStates(machine, ports, signal)).some((one) => one.name === name && one.state === "unknown");
   });
 }
 

@@ -3,7 +3,7 @@ import { type Duration, explain, ignoreDeviceFailure, onDeviceFailure, type Perm
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
-import { outageAttempts } from "./steps.ts";
+import { clusterWriteTimes, outageAttempts } from "./steps.ts";
 
 /** How long a machine that was forced off is kept off while the run waits for an unreachable cluster. */
 export const patience: Duration = "5m";
@@ -125,7 +125,7 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
     await ports.restrictions?.fences?.setFailedTaint(undefined).catch(() => undefined);
     return answer;
   },
-  settle: "30s" as const,
+  ...clusterWriteTimes,
   patient: true,
   mayFail: true,
   within: patience,

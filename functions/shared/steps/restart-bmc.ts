@@ -17,7 +17,7 @@ import { askBmc, bmcAnswers } from "../probes/mains.ts";
 export type BmcBefore = RestartRoute & { readonly isHung: boolean };
 
 /** A BMC that takes longer than this for one reading counts as unresponsive. */
-const answerMs = 10_000;
+const answerMs = 30_000;
 /** How long it may take to find a protocol that can restart the BMC. A plan has less time, because it must answer within one request. */
 const routeMs = { run: 60_000, plan: 15_000 };
 /** How many readings in a row must succeed, because a BMC that is starting may respond and then fail again. */
@@ -47,7 +47,7 @@ async function isHung(machine: string, { power }: Ports, signal: AbortSignal): P
 export function checkBmc(machine: string, step: Step, ports: Ports): Promise<BmcBefore | string> {
   const check = async (signal: AbortSignal): Promise<BmcBefore | string> => {
     const inTime = withTimeout(signal, step.self.isPlan ? routeMs.plan : routeMs.run);
-    const [hung, route] = await Promise.all([isHung(machine, ports, signal), routeOf(machine, ports, inTime)]);
+    const [hung, route] = await Promise.all([isHung(machine, ports, inTime), routeOf(machine, ports, inTime)]);
     return typeof route === "string" ? route : { ...route, isHung: hung };
   };
   const says = (found: BmcBefore | string): string => (typeof found === "string" ? found : `over ${found.protocol}`);

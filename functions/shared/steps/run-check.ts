@@ -1,5 +1,5 @@
 import { type Check, type CheckState, type ClusterChecks, isJobCheck, type JobCheck } from "#adapters/checks/port.ts";
-import { explain, type Step, withTimeout } from "#events";
+import { explain, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { whyNotCreated } from "../rules/checks.ts";
 
@@ -8,7 +8,6 @@ type Read = (signal: AbortSignal) => Promise<CheckState>;
 type Await = (read: Read) => Promise<CheckState>;
 
 const assumed: CheckState = { is: "passed", seen: "assumed" };
-const readTimeoutMs = 60_000;
 
 /** Runs one check until it has passed or failed, or its time is over. `title` names its steps. */
 export async function runCheck(machine: string, check: Check, title: string, step: Step, { cluster }: Ports): Promise<CheckState> {
@@ -44,7 +43,7 @@ async function runJob(
  * busy, which pauses the check's timeout.
  */
 async function readVerdict(machine: string, read: Read, cluster: Ports["cluster"], signal: AbortSignal): Promise<CheckState> {
-  const state = await read(withTimeout(signal, readTimeoutMs)).catch(explain);
+  const state = await read(signal).catch(explain);
   if (typeof state !== "string" && !state.interrupted) return state;
   const node = await cluster.node(machine, signal);
   if (typeof state === "string") return { is: "not-yet", seen: `it cannot be read: ${state}`, notStarted: true };

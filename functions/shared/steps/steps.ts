@@ -3,6 +3,9 @@ import { type Act, type BuiltinApproval, DeviceError, type Duration, explain, ty
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const outageAttempts = 200;
 
+/** The times of an act that writes to Kubernetes. The client waits 35 s for a write, because an admission webhook may take 30 s. */
+export const clusterWriteTimes = { timeout: "40s", settle: "50s" } as const;
+
 /** Wraps `step` so that step names get a prefix. A run may use each name only once, but may need the same fragment more than once. */
 export const prefixed = (step: Step, prefix: string): Step => ({
   ...step,

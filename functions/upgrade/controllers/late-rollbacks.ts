@@ -1,5 +1,16 @@
 import type { RollbackSources } from "#adapters/os/port.ts";
-import { builtinTypeOf, createRuns, type Entry, hasActed, ignoreDeviceFailure, type RunSummary, type RuntimeContext, readJournal, upgradeRequested, timeoutOn } from "#events";
+import {
+  builtinTypeOf,
+  createRuns,
+  type Entry,
+  hasActed,
+  ignoreDeviceFailure,
+  type RunSummary,
+  type RuntimeContext,
+  readJournal,
+  timeoutOn,
+  upgradeRequested,
+} from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { readBootFailure } from "../../shared/probes/boot-failure.ts";
 import { bootIdIn, targetIn } from "../../shared/rules/journals.ts";

@@ -2,7 +2,7 @@ import type { Obligation, Step } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import { findMember, removeDeadMember } from "../../../shared/steps/etcd.ts";
 import type { Taken } from "../../../shared/steps/snapshot.ts";
-import { asRefusal, type Condition, outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
+import { asRefusal, type Condition, clusterWriteTimes, outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
 import { leaveWithFreshSnapshot } from "../decommission.ts";
 import { isRunning, type RemovalFacts } from "./facts.ts";
 
@@ -34,7 +34,7 @@ export async function deleteNode({ machine }: RemovalFacts, requireOff: Conditio
       });
       return "deleted";
     },
-    settle: "30s",
+    ...clusterWriteTimes,
     patient: true,
     undo: `lightsout power on ${machine}`,
   });

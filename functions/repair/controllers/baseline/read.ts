@@ -18,7 +18,7 @@ export type ReadStorage = (kind: StorageKind, node: string, signal: AbortSignal)
 /** The items of one kind, or why they are unknown, or `undefined` if they cannot be judged in the Node's present state. */
 type Answer = readonly Omit<Item, "kind">[] | string | undefined;
 
-/** Shorter than the timeout of a step, so that if Talos does not respond, only the kinds that are read from Talos become unknown. */
+/** If Talos does not respond in this time, only the kinds that are read from Talos become unknown. */
 const timeoutMs = 20_000;
 const maxText = 320;
 

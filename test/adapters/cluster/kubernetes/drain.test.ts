@@ -1,5 +1,5 @@
-import { systemClock } from "#events";
 import { expect, test } from "vitest";
+import { systemClock } from "#events";
 import { withDrainedPods } from "#functions/operator/planned-drain.ts";
 import { createRack, owner, until } from "./rack.ts";
 
