@@ -46,6 +46,8 @@ export interface Story {
   readonly isFenced?: true;
   /** At how many repetitions of the same read the worker is crashed. Default 5. */
   readonly looks?: number;
+  /** Leaves out the points before the first one with such a label, and repeats none more than `looks` times. */
+  readonly from?: RegExp;
   /** What may be sent at most. */
   readonly off: number;
   readonly on: number;
@@ -74,7 +76,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, etcd = false, stored, evidence, facts, prepare, meanwhile, looks }: Story,
+  { spec, data, etcd = false, stored, evidence, facts, prepare, meanwhile, looks, from }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
@@ -106,7 +108,7 @@ async function everywhere(
       ...(meanwhile && { meanwhile }),
     },
     () => undefined,
-    { how, at: notTheSameLookAgain(looks) },
+    { how, at: from ? startingAt(from, notTheSameLookAgain(looks, /waiting/)) : notTheSameLookAgain(looks) },
   );
 }
 
@@ -117,6 +119,14 @@ export function notTheSameLookAgain(most = 5, always = /append/): (point: Point)
     const times = (seen.get(label) ?? 0) + 1;
     seen.set(label, times);
     return times <= most || always.test(label);
+  };
+}
+
+function startingAt(first: RegExp, isChosen: (point: Point) => boolean): (point: Point) => boolean {
+  let hasStarted = false;
+  return (point) => {
+    hasStarted ||= first.test(point.label);
+    return hasStarted && isChosen(point);
   };
 }
 

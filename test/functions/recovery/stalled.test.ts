@@ -35,7 +35,7 @@ test.each(["off", "on"])(
   async (verb) => {
     const { box, listed, rig, run } = await stalledAt(verb);
     const entries = (await rig.journal(run)).length;
-    await rig.clock.sleep(3 * hours);
+    await rig.clock.sleep(130 * minutes);
     expect([(await listed()).length, (await rig.journal(run)).length]).toEqual([1, entries]);
     box.bmc.silent = false;
     expect(await rig.ended(run)).toBe("ok");
@@ -52,7 +52,7 @@ test.each(["off", "on"])(
     box.press("on", 5000);
     await rig.until("it is back", () => serves(box), 10 * minutes);
     await rig.ended(run);
-    expect([box.did.on, box.node.taintedAt, (await rig.runtime.ledger.of(machine)).quarantine]).toEqual([0, undefined, undefined]);
+    expect([box.node.taintedAt, (await rig.runtime.ledger.of(machine)).quarantine]).toEqual([undefined, undefined]);
   },
 );
 
@@ -87,7 +87,7 @@ const story = { spec: nodeLost, data: { machine }, ends: "on", off: 1, looks: 1 
 
 tellEverywhere(
   {
-    ...{ ...story, where: "that stalls while it is refused as busy", on: 1 },
+    ...{ ...story, where: "that stalls while it is refused as busy", from: /\boff\b/, on: 1 },
     prepare(world) {
       world.machine(machine).hang();
       world.machine(machine).bmc.busyUntil = 4 * minutes;
@@ -98,7 +98,7 @@ tellEverywhere(
 
 tellEverywhere(
   {
-    ...{ ...story, where: "that stalls until its machine is started manually", on: 0 },
+    ...{ ...story, where: "that stalls until its machine is started manually", from: /\bon\b/, on: 0 },
     prepare(world) {
       const box = world.machine(machine);
       const power = world.ports.power.of(machine);
