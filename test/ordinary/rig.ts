@@ -100,11 +100,6 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const config = configOf(setup, target);
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
-  AbortSignal.timeout = (ms) => {
-    const limit = new AbortController();
-    void clock.sleep(ms).then(() => limit.abort(new DOMException("timed out", "TimeoutError")));
-    return limit.signal;
-  };
   const world = worldOf(config, clock, setup);
   const devices = createSlowDevices({ hasResetTime });
   let beganAt = Number.POSITIVE_INFINITY;
@@ -195,7 +190,6 @@ export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => 
   // Fake time would run on while a command loads.
   await loadCommands();
   const { random } = Math;
-  const { timeout } = AbortSignal;
   // Without jitter, a cell always gives the same result.
   Math.random = () => 0.5;
   let rig: OrdinaryRig | undefined;
@@ -208,6 +202,5 @@ export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => 
     rig?.lightsout.kill();
     rig?.clock.kill();
     Math.random = random;
-    AbortSignal.timeout = timeout;
   }
 }
