@@ -21,6 +21,7 @@ jobs:
           # Without --seed, the simulator draws from its newest range.
           - { name: simulate, command: npm run simulate -- --seeds 100 --days 3 }
           - { name: fuzz, command: npm run fuzz -- --count 1000000 }
+          - { name: real time, command: npm run test:real-time -- --story }
           - { name: chaos, command: npm run chaos -- --rounds 1000, nats: true }
           - { name: soak (embedded), command: npm run soak -- --minutes 60 --store embedded }
           - { name: soak (NATS), command: npm run soak -- --minutes 60 --store nats, nats: true }

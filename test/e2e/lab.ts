@@ -11,7 +11,7 @@ import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
 import { startServing } from "#config/serve/live-reload.ts";
 import type { Lightsout } from "#config/wire/compose.ts";
-import { builtinEvents, type Entry, type RunSummary, type RuntimeLog, readJournal } from "#events";
+import { builtinEvents, type Clock, type Entry, type RunSummary, type RuntimeLog, readJournal } from "#events";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import type { Host } from "#test/lab/host.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
@@ -89,6 +89,10 @@ export async function startScene(
     machines?: RackMachine[];
     store?: string;
     scale?: number;
+    /** A clock of that scale. The default waits while the host is busy. */
+    clock?: Clock;
+    /** Decides which packets a lossy BMC loses. */
+    seed?: number;
     change?: (config: Written) => void;
     env?: Record<string, string>;
     log?: RuntimeLog;
@@ -104,7 +108,7 @@ export async function startScene(
   const { machines = smallRack("dell"), store, change, env = {}, watch = true } = options;
   const folder = memoryFolder("lightsout-e2e-");
   test.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const rack = await createRack({ machines, scale: options.scale ?? scale, lostAfterMs: 25_000 });
+  const rack = await createRack({ machines, scale: options.scale ?? scale, clock: options.clock, seed: options.seed, lostAfterMs: 25_000 });
   test.onTestFinished(rack.close);
   await options.prepare?.(rack);
   const told: string[] = [];

@@ -45,6 +45,8 @@ export interface RedfishBmc {
   expireSessions(): void;
   changePassword(password: string): void;
   changeCertificate(): void;
+  /** How long each request takes, on the lab's clock. Default 0. */
+  requestMs?: number;
   /** Asked for every request; `undefined` lets it through. */
   intercept: ((request: BmcRequest) => Interception | undefined) | undefined;
   close(): Promise<void>;
@@ -102,6 +104,7 @@ export async function createRedfishBmc(options: {
     const isUpload = headers["content-type"]?.startsWith("multipart/form-data");
     const content = isUpload ? { body: undefined, upload: await receiveUpload(incoming) } : { body: parsed(await readText(incoming)) };
     const request: BmcRequest = { method, path: url, headers, ...content };
+    if (bmc.requestMs) await clock.sleep(bmc.requestMs);
     // Requests and answers are lost equally often.
     const lost = roll() < host.faults.loss ? (roll() < 0.5 ? "drop" : "then-drop") : undefined;
     if (gone() || lost === "drop") return void incoming.socket.destroy();

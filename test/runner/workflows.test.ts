@@ -43,10 +43,12 @@ test.each([
   expect(execFileSync("bash", ["-euc", ending, "run", ...args], { encoding: "utf8" })).toBe(`1 test --silent -- ${passed}\n`);
 });
 
-test("the nightly workflow draws fresh seeds for the simulator, fuzz, chaos and soak tests, with CI's nats-server", () => {
+test("the nightly workflow draws fresh seeds for the simulator, fuzz, real-time, chaos and soak tests, with CI's nats-server", () => {
   const commands = commandsOf(nightly.jobs.seeds);
   expect(nightly.on.schedule).toHaveLength(1);
-  expect(new Set(commands.map((command) => command.split(" ")[2]))).toEqual(new Set(["simulate", "fuzz", "chaos", "soak"]));
+  expect(new Set(commands.map((command) => command.split(" ")[2]))).toEqual(
+    new Set(["simulate", "fuzz", "test:real-time", "chaos", "soak"]),
+  );
   expect(commands.join(" ")).not.toContain("--seed ");
   const [, version] = /nats-server\/v2 (v[\d.]+)/.exec(read(".ci/run"));
   expect(read(".github/workflows/nightly.yaml")).toContain(`nats-server/v2@${version}\n`);

@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { startPods } from "./pods.ts";
+import { minutes, type OrdinaryRig, serves, tickMs, withRig } from "./rig.ts";
+
+async function expectAllClear({ lightsout, world }: OrdinaryRig): Promise<void> {
+  expect(world.machines().flatMap((machine) => (serves(machine) ? [] : machine.name))).toEqual([]);
+  expect((await lightsout.status())?.problems.filter(({ severity }) => severity !== "news")).toEqual([]);
+  expect(world.violations()).toEqual([]);
+}
+
+/** Returns a function that lists the requests which have reached the BMC since this call. */
+function recordWrites({ box }: OrdinaryRig): () => string[] {
+  const older = box.writes.length;
+  return () => box.writes.slice(older).map(({ verb }) => verb);
+}
+
+test("a machine that boots when its power returns after 40 minutes is put back in service, and is sent nothing", () =>
+  withRig({}, async (rig) => {
+    const { box, clock } = rig;
+    const writes = recordWrites(rig);
+    box.feed(false);
+    await clock.sleep(40 * minutes);
+    box.feed(true);
+    await clock.sleep(15 * minutes);
+    expect(writes()).toEqual([]);
+    await expectAllClear(rig);
+  }));
+
+test("a hung machine is recovered when its BMC answers again after 40 minutes", () =>
+  withRig({}, async (rig) => {
+    const { box, clock } = rig;
+    const writes = recordWrites(rig);
+    box.bmc.silent = true;
+    box.hang();
+    await clock.sleep(40 * minutes);
+    box.bmc.silent = false;
+    await clock.sleep(15 * minutes);
+    expect(writes().filter((verb) => verb !== "power-off")).toEqual(["force-off", "power-on"]);
+    await expectAllClear(rig);
+  }));
+
+test.for([6, 45])("an attestation after %i minutes frees the pods of an unplugged machine, although every call to it times out", (after) =>
+  withRig({}, async (rig) => {
+    const { box, clock, lightsout, type, world } = rig;
+    const pods = startPods(rig);
+    box.feed(false);
+    await clock.sleep(after * minutes);
+    pods.reconcile();
+    expect(pods.bothRun()).toBe(false);
+
+    rig.begin();
+    await type(`lightsout attest ${box.name} off --reason unplugged`);
+    while (!pods.bothRun() && rig.elapsed() < 10 * minutes) {
+      await clock.sleep(tickMs);
+      pods.reconcile();
+      for await (const { run, status } of lightsout.worker.runs.newest()) {
+        if (status === "asking") await type(`lightsout approve ${run} --yes`);
+      }
+    }
+    expect(pods.bothRun()).toBe(true);
+    expect(world.violations()).toEqual([]);
+  }),
+);
