@@ -80,9 +80,9 @@ async function passesSilence(
  * The identity that the BMC reports, or the error if it does not respond. The error is returned instead of thrown, because a machine
  * listing may get thousands of them and throwing is slow.
  */
-async function askBmc(power: Powers, machine: string): Promise<BmcIdentity | LightsoutError> {
+async function askBmc(identity: (machine: string) => Promise<BmcIdentity>, machine: string): Promise<BmcIdentity | LightsoutError> {
   try {
-    return await power.of(machine).identity();
+    return await identity(machine);
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return error;
     throw error;
@@ -93,6 +93,7 @@ async function askBmc(power: Powers, machine: string): Promise<BmcIdentity | Lig
 export function identityGuard(options: {
   inventory: Inventory;
   power: Powers;
+  identity: (machine: string) => Promise<BmcIdentity>;
   node: (machine: string) => Promise<NodeView | undefined>;
   /** Whether a person has attested that the machine is off. */
   attested: (machine: string) => Promise<boolean>;
@@ -118,7 +119,7 @@ export function identityGuard(options: {
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
       if (twin !== undefined) return refuse(`${twin} has the same uuid in the inventory, so the two machines cannot be told apart`);
       // A hung BMC reports no identity. For a BMC restart, the driver checks the identity over the connection that sends the restart.
-      const reply = needsNoBmc(machine, intent) || restartsBmcOnRequest(intent) ? undefined : await askBmc(options.power, machine.name);
+      const reply = needsNoBmc(machine, intent) || restartsBmcOnRequest(intent) ? undefined : await askBmc(options.identity, machine.name);
       const isSilent = reply instanceof LightsoutError;
       if (isSilent && !(await passesSilence(intent, machine.mains !== undefined, options))) return verdictOfError("identity", reply);
       const bmc = isSilent ? undefined : reply;

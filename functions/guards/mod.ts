@@ -28,6 +28,7 @@ import { againGuard } from "./one-cycle-per-loss.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
 import { quorumLossGuard } from "./quorum-loss.ts";
+import { sharingIdentity } from "./shared-identity.ts";
 import { sickStormGuard } from "./sick-storm.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
@@ -90,6 +91,8 @@ export function createGuards(
   // If the cluster does not respond, each guard uses the last observed state, or makes the run wait.
   const node = (machine: string) => failIfApiIsDown(machine, ports, runtime).then(() => askCluster(machine));
   const incident = (machine: string) => incidents.of(machine);
+  const identity = sharingIdentity(ports.power, clock);
+  const undrilled = (machine: string) => drillLapsed(machine, settings, ports, identity);
   const sources = { ...runtime, inventory: ports.inventory };
   const { hasQuiet, watts } = ports.policy;
   const guards = [
@@ -99,14 +102,15 @@ export function createGuards(
     trustGuard({
       settings,
       inventory: ports.inventory,
-      lapsed: options.drills ? (machine) => drillLapsed(machine, settings, ports) : undefined,
+      lapsed: options.drills ? undrilled : undefined,
     }),
     selfProtectionGuard(ports.inventory),
     identityGuard({
       inventory: ports.inventory,
       power: ports.power,
       node,
-      undrilled: (machine) => drillLapsed(machine, settings, ports),
+      identity,
+      undrilled,
       lastReported: async (machine) => (await powerRecord.get(runtime.store, machine))?.bmc?.identity,
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),

@@ -1,6 +1,7 @@
 import { type Json, nodeLost, nodeReady, nodeRetired, RefusedError, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
+import { watchesOf } from "../shared/probes/watcher.ts";
 import type { Agents } from "../shared/rules/journals.ts";
 import type { LossEvidence } from "../shared/rules/recovery/loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
@@ -14,7 +15,7 @@ import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { wakeLost } from "../shared/steps/wake-only.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
-import { askIfFoundOff, collectEvidence } from "./steps/lost.ts";
+import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
 import { verifyLoss } from "./steps/silence.ts";
 
 /**
@@ -112,7 +113,7 @@ async function returnWithoutRestart({ machine, incident }: LossReport, step: Ste
 
 /** Records what a power cycle would destroy, and what the machine is verified against afterwards. */
 async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<SavedEvidence> {
-  const readings = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
+  const readings = await step.read("collect evidence", (signal) => evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal));
   const before = await noteBefore(machine, step, ports);
   const daemonSets = await noteLastAgents(machine, step, ports);
   return { readings, before, daemonSets };

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import {
+  type Clock,
   approvalDecided,
   approvalRequested,
   type Clock,
@@ -35,7 +36,7 @@ export interface Story {
   /** The API needs etcd's quorum. */
   readonly etcd?: boolean;
   readonly stored?: (store: EventStore, now: number) => Promise<void>;
-  readonly prepare?: (world: FakeWorld) => void;
+  readonly prepare?: (world: FakeWorld, clock: Clock) => void;
   /** What each worker knows about the machine. */
   readonly evidence?: (scene: Scene) => FailoverEvidence;
   /** What people do while it runs. */
@@ -96,7 +97,7 @@ async function everywhere(
         box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];
         box.volumes = ["pvc-1"];
         world.api.drainMs = 2000;
-        prepare?.(world);
+        prepare?.(world, clock);
         return { world, store };
       },
       ports: ({ store, world }) => ({

@@ -17,7 +17,7 @@ import { lateMs, renewalMs } from "../../shared/rules/recovery/evidence.ts";
 import { earlyVerdict, longestSilenceMs } from "../../shared/rules/recovery/sightings.ts";
 import type { StormLimits } from "../../shared/rules/storms.ts";
 import { findCrowded } from "./crowded.ts";
-import { probeNeeds, suspectOf } from "./suspect.ts";
+import { probeEveryMs, probeIntervalMs, probeNeeds, suspectOf } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";
 
@@ -28,9 +28,8 @@ interface Probing {
   isProvenOff?: boolean;
 }
 
-const probeEveryMs = 3000;
-/** After its first two minutes, a suspect is probed less often, and after ten minutes the probes stop. */
-const later = { afterMs: 120_000, everyMs: 9000, untilMs: 600_000 };
+/** The probes of a suspect stop after this time. */
+const probeForMs = 600_000;
 const maxSuspects = 32;
 const never = Number.POSITIVE_INFINITY;
 /** A lease is late only if another lease was renewed this much later. Otherwise the API or the watch may have stalled. */
@@ -144,7 +143,7 @@ export function lateLeasesController(options: {
         queue.delete(lease);
         evidence.late.add(lease.machine);
         lease.isLate = true;
-        if (clock.mono() - lease.renewedAt <= later.untilMs) late.push(lease);
+        if (clock.mono() - lease.renewedAt <= probeForMs) late.push(lease);
       }
     }
     return late;
@@ -180,11 +179,11 @@ export function lateLeasesController(options: {
     const now = clock.mono();
     for (const [machine, probed] of probing) {
       const silentMs = now - probed.lease.renewedAt;
-      if (silentMs > later.untilMs) drop(machine);
+      if (silentMs > probeForMs) drop(machine);
       else if (now >= probed.dueAt) {
         probed.dueAt = Number.POSITIVE_INFINITY;
         void track("probe", (signal) => probe(machine, probed.watch, signal)).then(() => {
-          probed.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
+          probed.dueAt = now + probeIntervalMs(probed.watch, silentMs);
           const isProvenOff = earlyVerdict(probed.watch.seen, clock.mono()) === "off";
           if (isProvenOff && !probed.isProvenOff) options.onProvenOff();
           probed.isProvenOff = isProvenOff;

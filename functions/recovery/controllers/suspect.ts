@@ -1,7 +1,17 @@
-// How a machine whose lease is late is probed, until a recovery reads it too.
+// How a machine whose lease is late is probed.
 import type { Suspect } from "../../shared/fleet/loss-evidence.ts";
 import { type LossWatch, type Needs, pauseAfter, readLost, type WatcherPorts } from "../../shared/probes/watcher.ts";
 import { earlyVerdict, expectedVerdict } from "../../shared/rules/recovery/sightings.ts";
+
+export const probeEveryMs = 3000;
+
+/** The time from one probe to the next, for a machine that has been silent for `silentMs`. */
+export function probeIntervalMs({ hasMissed, isRecorded, seen }: LossWatch, silentMs: number): number {
+  // The fence of a machine that is off needs the BMC for its own readings.
+  if (isRecorded && seen.offSince !== undefined) return 5 * probeEveryMs;
+  // Frequent readings show sooner that a BMC merely loses requests, and keep its gaps short.
+  return hasMissed || silentMs < 120_000 ? probeEveryMs : 3 * probeEveryMs;
+}
 
 /** What the next probe reads. It leaves out the parts that cannot lead to a new verdict, because they take seconds. */
 export function probeNeeds(watch: LossWatch): Needs {
@@ -10,7 +20,9 @@ export function probeNeeds(watch: LossWatch): Needs {
   // A `stage` proves nothing after a gap, so it gets no pause.
   const pauseMs = signalIs !== "unknown" && suspicion?.boot?.kind === "stage" ? 0 : pauseAfter(watch);
   const needsSigns = offSince === undefined ? signalIs !== "unknown" : !signs || signs.some(({ answered, refused }) => answered || refused);
-  return { power: pauseMs, activity: Number.POSITIVE_INFINITY, ...(needsSigns && { signs: pauseMs }) };
+  // Without a reset time, only the activity can show whether a gap has hidden a start.
+  const activity = watch.hasMissed && watch.seen.lastReset === undefined ? pauseMs : Number.POSITIVE_INFINITY;
+  return { power: pauseMs, activity, ...(needsSigns && { signs: pauseMs }) };
 }
 
 /** The public view of a watch. */

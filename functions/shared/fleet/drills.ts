@@ -54,14 +54,15 @@ export async function drillLapsed(
   machine: string,
   settings: Settings,
   ports: { readonly inventory: Inventory; readonly power: Powers; readonly cluster: Cluster },
+  identityOf = (name: string): Promise<BmcIdentity> => ports.power.of(name).identity(),
 ): Promise<string | undefined> {
   const drill = await settings.drill(machine);
-  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
+  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(() => identityOf(machine))), !ports.cluster.absent);
 }
 
-async function identityNow(machine: string, power: Powers): Promise<BmcIdentity | undefined> {
+async function identityNow(read: () => Promise<BmcIdentity>): Promise<BmcIdentity | undefined> {
   try {
-    return await power.of(machine).identity();
+    return await read();
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;

@@ -33,7 +33,7 @@ const blindMs = 30_000;
 
 function needsOf(machine: string, { isFresh }: LossQuestion, ports: WatcherPorts): Required<Needs> {
   if (isFresh) return { signs: 0, activity: 0, power: 0 };
-  const ms = Math.max(reuseMs, pauseAfter(watchOf(machine, ports)));
+  const ms = Math.max(reuseMs, 2 * pauseAfter(watchOf(machine, ports)));
   return { signs: ms, activity: ms + activityReuseMs, power: ms };
 }
 

@@ -39,6 +39,8 @@ export interface LossWatch {
   gapMs: number;
   /** How long the BMC's answers took in the last reading. */
   tookMs: number;
+  /** The BMC has missed a call. */
+  hasMissed?: boolean;
   /** A recovery on this instance has asked, so the readings go into the machine's stored `life`. */
   isRecorded?: boolean;
 }
@@ -139,16 +141,18 @@ async function readBmc(machine: string, watch: LossWatch, withActivity: boolean,
     return answer;
   };
   /** Repeats a missed call once, so that it does not cost a whole reading. A BMC that was silent before gets no second timeout. */
-  const askTwice = <Answer>(call: () => Promise<Answer> | Answer, isRequired = false): Promise<Answer> =>
+  const askTwice = <Answer>(call: () => Promise<Answer> | Answer): Promise<Answer> =>
     ask(call).catch(async (error: unknown) => {
       const wasSilent = typeof seen.last?.bmc === "string" && watch.answeredAt < seen.last.endedAt;
       if (!(error instanceof DeviceError) || wasSilent || isAbandoned(watch)) throw error;
-      if (isRequired) await record(machine, watch, { power: "silent" }, ports);
+      if (error.code !== "LO_BMC_TIMEOUT" && error.code !== "LO_BMC_UNREACHABLE") throw error;
+      watch.hasMissed = true;
+      await record(machine, watch, { power: "silent" }, ports);
       return await ask(call);
     });
 
-  const activity = withActivity ? await askTwice(() => bmc.activity(), true) : undefined;
-  const status = await askTwice(() => bmc.state(), true);
+  const activity = withActivity ? await askTwice(() => bmc.activity()) : undefined;
+  const status = await askTwice(() => bmc.state());
   if (status.state === "off") return { activity, status, gapMs: watch.gapMs };
   const boot = seen.signalIs === "unknown" ? undefined : seen.suspicion?.boot;
   const signals = boot && (await ifAnswered(() => askTwice(() => bmc.bootSignals?.({ withLog: boot.kind === "log" }))));

@@ -59,3 +59,30 @@ test("a start that another host has dated in the future counts from the next rea
   const ahead = nextLife(hung, { loss: "one", mark: { lastReset: "1" }, graceMs }, { at: 86_400_000, uptime: { boot: "b", ms: 0 } });
   expect(mayBeBooting(read(ahead, {}, 20), graceMs, at(20))).toBe(120_000);
 });
+
+const miss = (life: Life, seconds: number, gap?: "harmless") =>
+  nextLife(read(life, { power: "silent" }, seconds), { loss: "one", mark: { power: "on" }, graceMs, gap }, at(seconds + 1));
+
+test("a harmless gap is no start", () => {
+  expect(miss(hung, 10, "harmless")).toEqual(hung);
+});
+
+test("five guesses delay nothing more, and leave the protection of a proven start", () => {
+  const life = [10, 20, 30, 40, 50].reduce((before, seconds) => miss(before, seconds), hung);
+  expect(mayBeBooting(life, graceMs, at(60))).toBeUndefined();
+  expect(mayBeBooting(miss(read(life, { lastReset: "1" }, 60), 70), graceMs, at(80))).toBe(160_000);
+});
+
+test("the grace period counts from the end of a sign of life, four times", () => {
+  let life = hung;
+  const ends = [600, 1200, 1800, 2400, 3000].map((seconds) => {
+    life = read(read(life, { signs: "alive" }, seconds - 550), { signs: "none" }, seconds);
+    return mayBeBooting(life, graceMs, at(seconds));
+  });
+  expect(ends).toEqual([700_000, 1_300_000, 1_900_000, 2_500_000, undefined]);
+});
+
+test("a start that 0.7.0 has recorded still counts", () => {
+  const old = { ...hung, started: { ...at(10), sign: "power" }, starts: 1 } as const;
+  expect([old, miss(old, 5)].map((life) => mayBeBooting(life, graceMs, at(20)))).toEqual([110_000, 110_000]);
+});

@@ -73,7 +73,6 @@ test.each(["before", "after"])("no cut comes within the longest kexec, seen %s t
 });
 
 const lapses: Record<string, object> = {
-  "does not answer": { silent: true },
   "reports no signal": { bootSignal: undefined },
   "has restarted": { bootSignal: { kind: "counter", bmcStartedAt: 3_600_000 } },
   "does not know the power state": { reads: { state: "unknown", raw: "null" } },

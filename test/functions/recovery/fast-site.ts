@@ -26,7 +26,8 @@ export async function fastSite({ facts, isDrilled = true, post = 150, signal = {
   });
   const { clock, ports, runtime, world } = rig;
   const { signsOfLife } = ports.os;
-  ports.os.signsOfLife = async (machine) => {
+  // Slow devices have that delay already.
+  if (!options.devices) ports.os.signsOfLife = async (machine) => {
     const signs = await signsOfLife(machine);
     if (!signs.some(({ answered }) => answered)) await clock.sleep(3000);
     return signs;
