@@ -254,6 +254,8 @@ export { backstop, withBackstop } from "./runtime/run/limits.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { overdueId } from "./runtime/run/restart.ts";
+export { StalledError } from "./runtime/run/stall.ts";
+export { isOutage, noDeadline } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
 export { isUnlisted, unlistedName } from "./runtime/unlisted-people.ts";
 export { whyNotAt } from "./runtime/wake-time.ts";
@@ -343,6 +345,7 @@ export {
   effectOf,
   explain,
   GateClosedError,
+  GateMissedError,
   hasUnknownEffect,
   isDeviceFailure,
   isRejection,

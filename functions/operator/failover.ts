@@ -12,8 +12,8 @@ import type { FleetSources } from "./fleet-view.ts";
 const unknownMs = 50_000;
 /** The time that fencing takes in addition to `offFor`: the probes before each action, the BMC's latency, and the removal of the pods. */
 const fenceMs = 15_000;
-/** How many requests the BMC gets between the verdict and the removal of the pods. Counted for Redfish, which needs the most. */
-const fenceRequests = { hung: 32, off: 24 };
+/** How many requests the BMC gets between the verdict and the removal of the pods. Measured with the requests of Redfish. */
+const fenceRequests = { hung: 38, off: 30 };
 const shorterPatience = "set a shorter grace period (patience), at the risk of forcing the machine off during a restart";
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */

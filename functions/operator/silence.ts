@@ -15,10 +15,10 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
     until: new Date(until).toISOString(),
   });
   const isInFirstWait = run?.step?.startsWith(chanceToReturn);
-  if (incident && run?.nextWake !== undefined && (isInFirstWait || run.step?.startsWith(nothingAnswers))) {
+  if (incident && (isInFirstWait || run?.step?.startsWith(nothingAnswers))) {
     const life = entry.life?.loss === incident.id && !entry.life.aliveSince ? entry.life : undefined;
     const bootsUntil = mayBeBooting(life, await graceMsOf(machine.name, ports), ports.history.moment());
-    const until = isInFirstWait ? Math.max(Date.parse(run.nextWake), bootsUntil ?? 0) : bootsUntil;
+    const until = isInFirstWait && run?.nextWake ? Math.max(Date.parse(run.nextWake), bootsUntil ?? 0) : bootsUntil;
     return until === undefined ? undefined : between(life?.streaks?.activity?.at ?? incident.silentSince ?? incident.openedAt, until);
   }
   if (incident || run || node?.ready !== "unknown" || entry.want === "off" || entry.quarantine) return undefined;

@@ -113,7 +113,9 @@ async function returnWithoutRestart({ machine, incident }: LossReport, step: Ste
 
 /** Records what a power cycle would destroy, and what the machine is verified against afterwards. */
 async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<SavedEvidence> {
-  const readings = await step.read("collect evidence", (signal) => evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal));
+  const readings = await step.read("collect evidence", (signal) =>
+    evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal),
+  );
   const before = await noteBefore(machine, step, ports);
   const daemonSets = await noteLastAgents(machine, step, ports);
   return { readings, before, daemonSets };

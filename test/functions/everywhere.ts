@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
-  type Clock,
   approvalDecided,
   approvalRequested,
+  type Clock,
   type Clock,
   createMemoryStore,
   type EventStore,

@@ -85,7 +85,7 @@ export async function perform(
   } catch (error) {
     // An act with time to prepare sends nothing before its gate, even if it has not reached its port yet.
     const awaitsGate = (permit !== undefined && isAdmitted(permit)) || (prepareMs !== undefined && isOverrun(error));
-    const awaitsBmc = switchesOn(act.verb) || mayStall(context, act);
+    const awaitsBmc = switchesOn(act.verb) || act.verb === "taint-out-of-service" || mayStall(context, act);
     if (!(error instanceof RunLostError)) answer = failed(error, gate, { awaitsBmc, awaitsGate });
   }
   await gate.shut();
@@ -124,7 +124,8 @@ const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): Ligh
 
 /**
  * Whether the request could not reach the BMC. A power-on is then retried, because many devices drop their link for a moment after a
- * power-off. So is an act that may stall. Other actions have a fallback for an unreachable device, and should use it soon.
+ * power-off. So are an act that may stall, and the taint, whose last reading of Off was merely missed.
+ * Other actions have a fallback for an unreachable device, and should use it soon.
  */
 const isOutOfReach = (error: unknown): boolean =>
   error instanceof DeviceError && error.effect === "none" && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);

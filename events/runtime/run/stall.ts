@@ -27,6 +27,18 @@ export async function stall({ journal }: RunContext, step: string, reason: strin
   await journal.append({ is: "waiting", step, reason, paused: true, stalled: true });
 }
 
+/** The probe of a `paused` wait throws this to have its run listed as stalled. */
+export class StalledError extends Error {}
+
+/** Journals the beginning and the end of a stall in a wait. Returns whether either has happened. */
+export async function followStall(context: RunContext, step: string, error: unknown): Promise<boolean> {
+  const { journal } = context;
+  const isStalled = error instanceof StalledError;
+  if (isStalled === (stallOf(journal.entries) !== undefined)) return false;
+  await (isStalled ? stall(context, step, error.message) : journal.append({ is: "waiting", step, reason: step, untimed: true }));
+  return true;
+}
+
 /** Throws if a guard finds that the machine has come back. Otherwise it would stay cordoned until its BMC is repaired. */
 export async function refuseIfBack(context: RunContext, step: string, act: Act, observed: Observation): Promise<void> {
   if (!switchesOff(act.verb)) return;

@@ -25,6 +25,7 @@ import { gateDeadlineMs } from "./perform.ts";
 import { isDrain } from "./reason.ts";
 import { childSteps } from "./restart.ts";
 import { needlessEnd } from "./restarted.ts";
+import { followStall } from "./stall.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { supervise } from "./supervised.ts";
 import { explainPortError } from "./unlisted-ports.ts";
@@ -94,6 +95,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const {
           isPaused,
           left,
+          show,
           outage: countOutage,
         } = await countdown(context, name, milliseconds(within), paused ? { untimed: true } : {});
         if (wakeOn) runtime.bus.learn(wakeOn);
@@ -118,7 +120,8 @@ export function createStep(memory: StepMemory): FunctionStep {
           }
           // Lists show the last error, not only the name of the step.
           const seen = delay ?? ("error" in probed ? explain(probed.error) : name);
-          if (seen !== shown) context.show({ status: "waiting", reason: seen, step: name, nextWake: clock.now() + left() });
+          const hasChanged = paused && (await followStall(context, name, "error" in probed ? probed.error : undefined));
+          if (seen !== shown || hasChanged) show(seen);
           shown = seen;
           const pause = isPaused() || isOver ? Math.max(milliseconds(every), outageEveryMs) : Math.min(milliseconds(every), left());
           const next = clock.mono() + pause;

@@ -1,5 +1,7 @@
 import { replayable } from "../../runs/interruptions.ts";
 import { type Entry, RunLostError } from "../../runs/journal.ts";
+import { stallOf } from "../../runs/stalls.ts";
+import { milliseconds } from "../../util/duration.ts";
 import { BusyError, DeviceError, explain, LightsoutError } from "../../util/errors.ts";
 import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
@@ -9,9 +11,14 @@ import { inSlot, type SlotUse } from "./limited-work.ts";
 /** Clocks of two workers may be this far apart. */
 const clocksApartMs = 60_000;
 
+/** As the `within` of a wait: it has no deadline, and none is journaled or shown. */
+export const noDeadline = "3650d";
+
 /** The countdown of a wait. */
 export interface Countdown {
   left(): number;
+  /** Shows why the run waits, and until when. */
+  show(reason: string): void;
   /** Whether the countdown is paused. */
   isPaused(): boolean;
   /** Pauses the countdown while the cluster is unreachable (`away` is the reason), and resumes it when `away` is `undefined`. */
@@ -54,16 +61,21 @@ export async function countdown(
   let paused =
     noted?.left === undefined ? undefined : { left: within(noted.left), since: clock.mono() - Math.max(0, elapsedSince(noted, clock)) };
   const left = () => (paused ? paused.left - Math.max(0, clock.mono() - paused.since - outageMs) : end - clock.mono());
+  const hasDeadline = withinMs !== milliseconds(noDeadline);
+  const show = (reason: string): void =>
+    context.show({ status: "waiting", reason, step, ...(hasDeadline && { nextWake: clock.now() + left() }) });
   const begin = async () => {
-    const until = clock.now() + left();
-    await journal.append({ is: "waiting", step, reason: step, until, ...(event && { event }), ...(untimed && { untimed }) });
-    context.show({ status: "waiting", reason: step, step, nextWake: until });
+    const until = hasDeadline && { until: clock.now() + left() };
+    await journal.append({ is: "waiting", step, reason: step, ...until, ...(event && { event }), ...(untimed && { untimed }) });
+    show(step);
   };
-  if (noted && noted.event === event && noted.untimed === untimed)
-    context.show({ status: "waiting", reason: noted.reason, step, nextWake: clock.now() + left() });
+  const stall = stallOf(journal.entries);
+  if (noted && noted.event === event && noted.untimed === untimed) show(noted.reason);
+  else if (stall?.step === step) show(stall.reason);
   else await begin();
   return {
     left,
+    show,
     isPaused: () => paused !== undefined,
     async outage(away) {
       if (away !== undefined && !paused) {

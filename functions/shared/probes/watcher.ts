@@ -158,10 +158,10 @@ async function readBmc(machine: string, watch: LossWatch, withActivity: boolean,
   const signals = boot && (await ifAnswered(() => askTwice(() => bmc.bootSignals?.({ withLog: boot.kind === "log" }))));
   const readReset = async (): Promise<string | undefined> =>
     (await bmc.capabilities()).has("last-reset") ? await askTwice(() => bmc.lastReset()) : undefined;
-  // The first reading of a boot signal must come soon after the last lease, so it does not wait for the reset time.
-  const needsReset = !signals || (seen.last !== undefined && (seen.lastReset === undefined || !provesNoRestart(seen, signals)));
+  const signalsAt = history.mono();
+  const needsReset = seen.lastReset === undefined || !provesNoRestart(seen, signals);
   const lastReset = needsReset ? await ifAnswered(readReset) : undefined;
-  return { activity, status, signals, lastReset, gapMs: watch.gapMs };
+  return { activity, status, signals, signalsAt, lastReset, gapMs: watch.gapMs };
 }
 
 function markOf({ hasRestarted, last }: Sightings): LifeMark {

@@ -84,5 +84,5 @@ test("the grace period counts from the end of a sign of life, four times", () =>
 
 test("a start that 0.7.0 has recorded still counts", () => {
   const old = { ...hung, started: { ...at(10), sign: "power" }, starts: 1 } as const;
-  expect([old, miss(old, 5)].map((life) => mayBeBooting(life, graceMs, at(20)))).toEqual([110_000, 110_000]);
+  expect([old, read(old, { signs: "alive" }, 15)].map((life) => mayBeBooting(life, graceMs, at(20)))).toEqual([110_000, 110_000]);
 });

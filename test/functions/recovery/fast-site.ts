@@ -27,11 +27,12 @@ export async function fastSite({ facts, isDrilled = true, post = 150, signal = {
   const { clock, ports, runtime, world } = rig;
   const { signsOfLife } = ports.os;
   // Slow devices have that delay already.
-  if (!options.devices) ports.os.signsOfLife = async (machine) => {
-    const signs = await signsOfLife(machine);
-    if (!signs.some(({ answered }) => answered)) await clock.sleep(3000);
-    return signs;
-  };
+  if (!options.devices)
+    ports.os.signsOfLife = async (machine) => {
+      const signs = await signsOfLife(machine);
+      if (!signs.some(({ answered }) => answered)) await clock.sleep(3000);
+      return signs;
+    };
   const box = world.machine(name);
   // Half of a fake boot is its POST.
   box.host.bootMs = 2000 * post;

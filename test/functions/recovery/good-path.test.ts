@@ -16,10 +16,12 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   await seenToGo(rig);
   const run = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(run)).toBe("ok");
-  expect(await rig.lines(run)).toMatchInlineSnapshot(`
+  expect((await rig.lines(run)).map((line) => line.replace(/"boot":"\w+",/, ""))).toMatchInlineSnapshot(`
     [
       "started node-lost for gpu-02",
-      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true}",
+      "waiting "its Node stops reporting"",
+      "done "its Node stops reporting" true",
+      "done "how long it may take to return" {"from":{"at":1767225660000,"uptime":{"ms":60000}},"leftMs":30000}",
       "waiting "give it a chance to return"",
       "done "give it a chance to return"",
       "waiting "nothing on it answers"",

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DeviceError } from "#events";
 import { leasesOf } from "#functions/shared/steps/other-nodes.ts";
 import { lastOf, lost, rack, seenToGo, startRig, untouched } from "../rig.ts";
 
@@ -86,35 +87,32 @@ test("a machine that is booting gets time to finish", async () => {
   expect(box.writes).toEqual([]);
 });
 
-test("a BMC that is dead like its host parks the run, and nothing is tainted", async () => {
+test("a BMC that is dead like its host makes the run wait for longer than its timeout, and nothing is changed", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.bmc.silent = true;
   const run = await lost(rig);
-  expect(await rig.ended(run)).toBe("parked");
-  expect(await lastOf(rig, run)).toBe(
-    `parked "power off": the state of gpu-02 cannot be read: gpu-02: state: no answer in 3 s. Nothing was sent. To try again: lightsout resume ${run} did-not-happen`,
-  );
-  expect(box.did).toEqual({ ...untouched, cordon: 1 });
+  await rig.clock.sleep(3 * 3_600_000);
+  expect(await rig.summary(run)).toMatchObject({ status: "waiting", stalled: "gpu-02: activity: no answer in 3 s" });
+  expect([box.did, (await rig.summary(run))?.nextWake]).toEqual([untouched, undefined]);
 
   box.bmc.silent = false;
-  await rig.say("run-resume-requested", { run, step: "power off", word: "did-not-happen" });
-  await rig.until("it goes on", async () => (await rig.summary(run))?.status === "finished");
-  expect(await lastOf(rig, run)).toBe("finished ok");
+  expect(await rig.ended(run)).toBe("ok");
   expect(box.did).toMatchObject({ off: 1, on: 1, taint: 1, untaint: 1 });
 });
 
-test("a BMC that is dead like its host: a person's attestation that the machine is off does not lead to a taint", async () => {
+test("a BMC that dies during the power-off: a person's word that it happened does not lead to a taint", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
-  box.bmc.silent = true;
+  box.bmc.latencyMs = 20_000;
   const run = await lost(rig);
+  await rig.until("the power-off is sent", () => box.writes.length > 0);
+  box.bmc.silent = true;
   expect(await rig.ended(run)).toBe("parked");
   await rig.say("run-resume-requested", { run, step: "power off", word: "happened" });
   await rig.clock.sleep(3_600_000);
   expect((await rig.summary(run))?.reason).toContain("no answer in 3 s");
-  expect(box.did.taint).toBe(0);
-  expect(box.writes).toEqual([]);
+  expect([box.did.taint, box.writes.length]).toEqual([0, 1]);
 });
 
 test("a machine that is found off: a person is asked, and after a refusal it stays off", async () => {
@@ -490,4 +488,13 @@ test("noting the leases of a thousand Nodes does not compare each with every oth
   const leases = await leasesOf(others, { cluster: { nodes } } as never, new AbortController().signal);
   expect(Object.keys(leases)).toEqual(names.slice(1));
   expect(reads).toBeLessThan(5000);
+});
+
+test("a Node that may not be read fails the run with that reason", async () => {
+  const rig = await startRig({ machines: rack });
+  const run = await lost(rig);
+  const about = { target: "gpu-02", operation: "read node", effect: "none" } as const;
+  rig.world.ports.cluster.node = () => Promise.reject(new DeviceError("LO_CLUSTER_REFUSED", about, "forbidden"));
+  expect(await rig.ended(run)).toBe("failed");
+  expect(await lastOf(rig, run)).toContain("it cannot be checked: gpu-02: read node: forbidden");
 });

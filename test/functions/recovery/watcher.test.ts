@@ -28,7 +28,6 @@ describe.each([1000, 2500, 6000])("at %i ms for a request", (requestMs) => {
     const { hungMs } = await failover();
     box.hang();
     const share = (await untilFreed()) / (hungMs / 1000);
-    console.log("SHARE", requestMs, kind, hungMs, share);
     expect(share).toBeGreaterThan(0.7);
     expect(share).toBeLessThan(1.2);
     expect([await rig.ended(await recovery()), cuts(), box.violations]).toEqual(["ok", 1, []]);
@@ -39,7 +38,6 @@ describe.each([1000, 2500, 6000])("at %i ms for a request", (requestMs) => {
     const { offMs } = await failover();
     box.press("off");
     const share = (await untilFreed()) / (offMs / 1000);
-    console.log("SHARE", requestMs, "off", offMs, share);
     expect(share).toBeLessThan(1.2);
   });
 
@@ -70,13 +68,16 @@ test.each([
   [null, true, 280, 16, 330, 380],
   [null, false, 280, 16, 620, 690],
   [null, true, 200, 70, 600, 660],
-])("signal %s, reset time %s: a dropout at %i s for %i s leads to a cut in %i to %i s", async (kind, hasResetTime, at, length, least, most) => {
-  const { box, dropOut, pass, untilCut } = await siteWith(kind, { hasResetTime });
-  box.hang();
-  const [seconds] = await Promise.all([untilCut(), pass(at).then(() => dropOut(length))]);
-  expect(seconds).toBeGreaterThanOrEqual(least);
-  expect(seconds).toBeLessThanOrEqual(most);
-});
+])(
+  "signal %s, reset time %s: a dropout at %i s for %i s leads to a cut in %i to %i s",
+  async (kind, hasResetTime, at, length, least, most) => {
+    const { box, dropOut, pass, untilCut } = await siteWith(kind, { hasResetTime });
+    box.hang();
+    const [seconds] = await Promise.all([untilCut(), pass(at).then(() => dropOut(length))]);
+    expect(seconds).toBeGreaterThanOrEqual(least);
+    expect(seconds).toBeLessThanOrEqual(most);
+  },
+);
 
 test.each([true, false])("missed readings do not use up the protection of a real boot: reset time %s", async (hasResetTime) => {
   const { box, cuts, dropOut, pass } = await siteWith(null, { hasResetTime });
@@ -167,4 +168,18 @@ test("callers share one reading, and one that gives up neither ends it nor makes
   expect([await first, one.last.bmc.status.state, other, await readLost(name, needs, rig.ports)]).toEqual(["gave up", "on", one, one]);
   // Four for the activity, one for the power, and one for the reset time.
   expect(devices.requestsTo(name)).toBe(6);
+});
+
+test("the volumes are freed although the BMC misses the last reading before the taint three times", async () => {
+  const { box, recovery, rig } = await siteWith("counter");
+  const { cluster } = rig.world.ports;
+  const { taintOutOfService } = cluster;
+  let misses = 3;
+  cluster.taintOutOfService = (...given) => {
+    box.bmc.silent = misses-- > 0;
+    return taintOutOfService(...given).finally(() => Object.assign(box.bmc, { silent: false }));
+  };
+  box.hang();
+  await rig.until("its recovery starts", recovery);
+  expect([await rig.ended(await recovery()), box.did.taint, misses]).toEqual(["ok", 1, -1]);
 });

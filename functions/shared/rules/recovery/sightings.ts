@@ -21,6 +21,8 @@ export interface BmcReading {
   readonly activity?: Activity | undefined;
   readonly lastReset?: string | undefined;
   readonly signals?: BootSignals | undefined;
+  /** When the signals were read. Default: at the end of the reading. */
+  readonly signalsAt?: number;
   /** The longest time without an answer since the last complete reading. The time that an answer takes does not count. */
   readonly gapMs: number;
 }
@@ -84,7 +86,7 @@ export function nextSightings(before: Sightings, reading: Reading): Sightings {
   const wasOffSince = gapMs <= maxGapMs ? before.offSince : undefined;
   return {
     ...seen,
-    ...nextSignal(before, bmc, endedAt),
+    ...nextSignal(before, bmc, bmc.signalsAt ?? endedAt),
     activity,
     lastReset,
     hasUpdate: before.hasUpdate || activity?.firmwareUpdate || activity?.stagedUpdate !== undefined,
