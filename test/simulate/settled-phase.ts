@@ -53,12 +53,18 @@ interface Stage {
 const calmMs = hourMs + 15 * minuteMs;
 /** The last happenings take their course, and then their later steps are played at once. Work that repeats forever is not awaited. */
 const lastSteps = { hurriedFromMinute: 15, untilMinute: 20 };
+const nextReadingMinutes = 10;
 const maxWaitMs = 4 * hourMs;
 
 /** The machines that serve, and whose recovery would meet no fault that readiness cannot know. */
 function candidates(scene: Scene): readonly FakeMachine[] {
   const isSound = (box: FakeMachine) => causesOf(box).length === 0 && !failsAfterBoot(box, scene) && !cannotSwitch(box, scene);
   return scene.world.machines().filter((box) => serves(box, scene) && isMeantToServe(box, scene) && isSound(box));
+}
+
+function machineToHang({ machine }: SettledPhase, scene: Scene): FakeMachine | undefined {
+  const all = candidates(scene).filter(({ facts }) => facts.pool !== "gpu" || machine.startsWith("gpu-"));
+  return all.find(({ name }) => name >= machine) ?? all[0];
 }
 
 /** Whether a lasting fault could keep the API down. Nothing is predicted without the API, so such a fault is left out. */
@@ -169,15 +175,20 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
     return { predicted: "none", matches: false };
   }
 
-  const status = await statusNow(scene);
+  let status = await statusNow(scene);
+  // A missed call leaves the readiness unknown until the next reading.
+  const isUnread = (box?: FakeMachine) => box && scene.bmcs.missedBy(box.name) > 0 && readinessIn(status, box.name).state === "unknown";
+  for (let minute = 0; minute < nextReadingMinutes && isUnread(machineToHang(phase, scene)); minute += 1) {
+    if (!(await pass(minuteMs))) return undefined;
+    status = await statusNow(scene);
+  }
   if (status) {
     wrong(nothingOutlastsItsReason, await findOutlasted(status, scene));
     wrong(healthyMachinesServe, await findOutOfService(scene));
     for (const one of candidates(scene)) wrong(readinessIsTrue, findUntrueReadiness(one, readinessIn(status, one.name), scene));
   }
 
-  const all = candidates(scene).filter(({ facts }) => facts.pool !== "gpu" || phase.machine.startsWith("gpu-"));
-  const box = all.find(({ name }) => name >= phase.machine) ?? all[0];
+  const box = machineToHang(phase, scene);
   if (!box) return { predicted: "none", matches: true };
   const readiness = status && readinessIn(status, box.name);
   if (!readiness || readiness.state === "unknown") {

@@ -4,13 +4,16 @@ import { dayMs, hourMs, minuteMs } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { isMeantToServe } from "./causes.ts";
 import { hasOtherBmcFirmware } from "./firmware-site.ts";
-import { type Site, takesAway } from "./invariants.ts";
+import { takesAway } from "./invariants.ts";
 import { controlPlanesIn } from "./maintenance.ts";
 import type { SeenRun } from "./observed.ts";
 import { hasMark } from "./others-work.ts";
 import { fed } from "./outlets.ts";
+import type { Scene } from "./scene.ts";
 
 export const readinessIsTrue = "in a settled site, a machine's readiness follows from what is true in the world";
+
+type Site = Pick<Scene, "bmcs" | "observed" | "world">;
 
 interface Obstacle {
   readonly what: string;
@@ -101,6 +104,11 @@ const obstacles: readonly Obstacle[] = [
     what: "its BMC has reported a false Off",
     explains: { blocked: ["bmc-disproved"] },
     exists: ({ name }, { observed }) => observed.liedAt.has(name),
+  },
+  {
+    what: "its BMC misses calls",
+    explains: { unknown: ["bmc-activity", "bmc-unreachable"] },
+    exists: ({ name }, { bmcs }) => bmcs.missedBy(name) > 0,
   },
   {
     what: "etcd needs it for its quorum",
