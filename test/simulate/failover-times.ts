@@ -3,6 +3,7 @@ import type { Why } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { takesPods } from "./pool.ts";
 import type { Scene } from "./scene.ts";
+import { timeOfRequests } from "./slow-bmcs.ts";
 import { mayStopEviction } from "./true-obstacles.ts";
 
 export const failoverIsOnTime = "in a settled site, the pods of a hung machine are freed at about the time that `why` predicts";
@@ -12,6 +13,8 @@ export const evictionIsOnTime = "in a settled site, a stateless pod is evicted f
 const tolerance = 0.25;
 /** No prediction knows which calls a BMC will miss. Each costs its timeout, a pause, and the repetition of a whole reading. */
 const missedCall = { ms: 25_000, requests: 10 };
+/** A reload makes a recovery repeat the readings before its next action. */
+const requestsPerReload = 20;
 
 const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
 
@@ -28,6 +31,7 @@ export function timeFailover(box: FakeMachine, why: Why | undefined, scene: Scen
   const { bmcs, later, observed, world } = scene;
   const hungAt = observed.now();
   const missedBefore = bmcs.missedBy(box.name);
+  const reloadsBefore = scene.reloads;
   const isEvictionDue = box.facts.evictAfter !== undefined && !(why?.eviction?.obstacle && mayStopEviction(box, scene));
   const took = { failoverMs: 0, evictionMs: 0, missed: 0 };
   const stays = (name: string): boolean => box.pods.some((pod) => pod.name === name && !pod.evicted);
@@ -53,11 +57,13 @@ export function timeFailover(box: FakeMachine, why: Why | undefined, scene: Scen
   return () => {
     isTiming = false;
     const { evictionMs, failoverMs, missed } = took;
-    const requestMs = bmcs.traitsOf(box.name).requestMs ?? 0;
+    const requestMs = timeOfRequests(1, box, scene);
+    const reloads = (scene.reloads - reloadsBefore) / scene.processes.filter(({ state }) => state === "up").length;
+    const delayMs = missed * missedCall.ms + (missed * missedCall.requests + reloads * requestsPerReload) * requestMs;
     const predictedMs = why?.failover?.hungMs;
     return {
       summary: `freed after ${seconds(failoverMs)}, predicted ${seconds(predictedMs ?? 0)} (${requestMs} ms a request, ${missed} missed)`,
-      failover: compare(failoverMs, predictedMs, missed * (missedCall.ms + missedCall.requests * requestMs)),
+      failover: compare(failoverMs, predictedMs, delayMs),
       eviction: isEvictionDue ? compare(evictionMs, why?.eviction?.afterMs) : undefined,
     };
   };

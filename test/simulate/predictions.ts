@@ -5,6 +5,7 @@ import { causesOf } from "./causes.ts";
 import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
 import { type Site, switches } from "./invariants.ts";
 import type { Scene } from "./scene.ts";
+import { timeOfRequests } from "./slow-bmcs.ts";
 import { ago, type Story } from "./story.ts";
 
 export const matchesPrediction = "the outcome of a failure matches the readiness before it";
@@ -13,7 +14,9 @@ const minuteMs = 60_000;
 /** Enough for the longest grace period, a power cycle, a slow boot and the checks. */
 const outcomeMs = 15 * minuteMs;
 /** A recovery would have begun by then. It is shorter than the operator's delay, and than the cooldown of a mass failure. */
-export const quietMs = 8 * minuteMs;
+const quietMs = 8 * minuteMs;
+/** About this many requests reach the BMC in a whole recovery. */
+const recoveryRequests = 60;
 
 /** What has happened to a machine since its failure. */
 interface Outcome {
@@ -29,13 +32,18 @@ interface Outcome {
   /** Lightsout has no route to the control planes, so none of them can confirm that this one has failed. */
   readonly lacksWitness: boolean;
   readonly ageMs: number;
+  /** How much longer its recovery may take, because its BMC is slow. */
+  readonly bmcMs: number;
 }
+
+export const shouldHaveBegun = ({ ageMs, bmcMs }: Outcome): boolean => ageMs >= quietMs + bmcMs;
 
 type Verdict = "matches" | "differs" | undefined;
 
 const notRecovered = ({ ageMs, isBack, isSwitched }: Outcome): Verdict =>
   isSwitched ? "differs" : isBack || ageMs >= quietMs ? "matches" : undefined;
-const inTime = (isMet: boolean, { ageMs }: Outcome): Verdict => (isMet ? "matches" : ageMs >= outcomeMs ? "differs" : undefined);
+const inTime = (isMet: boolean, { ageMs, bmcMs }: Outcome): Verdict =>
+  isMet ? "matches" : ageMs >= outcomeMs + bmcMs ? "differs" : undefined;
 
 /** Someone may be working on a machine that is found off, and a control plane without a witness may be healthy. */
 const rightlyAsks = ({ isAsking, isFoundOff, lacksWitness }: Outcome): boolean => isAsking && (isFoundOff || lacksWitness);
@@ -56,7 +64,7 @@ export const serves = ({ isReady, name, node }: FakeMachine, { observed }: Site)
 const switchesSince = ({ at, box }: Prediction, { observed }: Site) =>
   observed.sent.filter((one) => one.at >= at && one.machine === box.name && switches.has(one.verb));
 
-export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, site: Site): Outcome {
+export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, site: Scene): Outcome {
   const { at, box, offs } = prediction;
   const { observed } = site;
   const sent = switchesSince(prediction, site);
@@ -68,6 +76,7 @@ export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, s
     isFoundOff: box.power() === "off" && sent.length === 0,
     lacksWitness: box.host.isUnrouted === true,
     ageMs: observed.now() - at,
+    bmcMs: timeOfRequests(recoveryRequests, box, site),
   };
 }
 
@@ -149,7 +158,7 @@ export function createPredictionJudge(scene: Scene, story: Story, wrong: (what: 
       for (const prediction of open) {
         const outcome = outcomeOf(prediction, asking, scene);
         const verdict = verdictOf(prediction, outcome);
-        if (outcome.ageMs >= quietMs && !excuses.of(prediction)) overdue.add(prediction);
+        if (shouldHaveBegun(outcome) && !excuses.of(prediction)) overdue.add(prediction);
         if (verdict) close(prediction, verdict, outcome);
       }
     },

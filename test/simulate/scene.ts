@@ -19,6 +19,8 @@ export interface Scene {
   start(): void;
   /** Changes the configuration and makes this process reload it. */
   reload(process: Process): void;
+  /** How often `reload` was called. */
+  reloads: number;
   /** Runs `work` after a delay, unless the history has ended by then. */
   later(seconds: number, work: () => void): void;
   /** Whether work that was given to `later` is still to come. */

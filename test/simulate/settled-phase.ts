@@ -7,10 +7,11 @@ import { evictionIsOnTime, failoverIsOnTime, runMovablePods, timeFailover } from
 import type { Happening } from "./happenings.ts";
 import { useBudget } from "./invariants.ts";
 import { happening } from "./kept.ts";
-import { askingNow, describeMismatch, outcomeOf, quietMs, readinessIn, serves, statusNow, verdictOf } from "./predictions.ts";
+import { askingNow, describeMismatch, outcomeOf, readinessIn, serves, shouldHaveBegun, statusNow, verdictOf } from "./predictions.ts";
 import type { Scene } from "./scene.ts";
 import { answerWhatIsAsked, repair } from "./settle.ts";
 import { findOutlasted, findOutOfService, healthyMachinesServe, nothingOutlastsItsReason } from "./settled-leftovers.ts";
+import { timeOfRequests } from "./slow-bmcs.ts";
 import type { Story } from "./story.ts";
 import { findUntrueReadiness, readinessIsTrue } from "./true-obstacles.ts";
 
@@ -27,7 +28,7 @@ export interface SettledPhase {
   readonly happenings: readonly Happening[];
   /** The machine that hangs. If it does not serve by then, the next one that does. */
   readonly machine: string;
-  /** After the hang, the configuration is reloaded every minute until the recovery has begun. */
+  /** After the hang, the configuration is reloaded again and again until the recovery has begun. */
   readonly reloads?: boolean;
 }
 
@@ -145,14 +146,16 @@ async function judgeHang({ pass, play, scene, wrong }: Stage, prediction: Predic
   const { name } = prediction.box;
   play(happening(0, "hangs", name));
   let hasBegun = false;
-  for (;;) {
-    if (reloads && !hasBegun) play(happening(0, "the configuration changes", name));
+  // A reload restarts the readings before an action, so a slow BMC must be able to finish them between two reloads.
+  const reloadMinutes = 1 + Math.floor(timeOfRequests(60, prediction.box, scene) / minuteMs);
+  for (let minute = 0; ; minute += 1) {
+    if (reloads && !hasBegun && minute % reloadMinutes === 0) play(happening(0, "the configuration changes", name));
     if (!(await pass(minuteMs))) return undefined;
     const outcome = outcomeOf(prediction, await askingNow(scene), scene);
     const verdict = verdictOf(prediction, outcome);
     hasBegun ||= outcome.isSwitched || outcome.isAsking;
-    const isDelayed = reloads && !verdict && !hasBegun && outcome.ageMs >= quietMs;
-    if (isDelayed) wrong(reloadDelaysNothing, `with a reload every minute, ${describeMismatch(prediction, outcome)}`);
+    const isDelayed = reloads && !verdict && !hasBegun && shouldHaveBegun(outcome);
+    if (isDelayed) wrong(reloadDelaysNothing, `with a reload every ${reloadMinutes} min, ${describeMismatch(prediction, outcome)}`);
     if (verdict === "differs") wrong(matchesWhenSettled, describeMismatch(prediction, outcome));
     if (verdict || isDelayed) return verdict === "matches";
   }

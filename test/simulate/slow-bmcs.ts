@@ -5,6 +5,7 @@ import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import { gpuMachines } from "./pool.ts";
 import { machineNames } from "./process.ts";
+import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";
 
 /** The histories of lower seeds stay as they are. */
@@ -14,6 +15,10 @@ export const noBackstopIsReached = "no step of a built-in function reaches its b
 
 const requestTimesMs = [100, 100, 300, 1000, 1500, 2500, 4000, 6000];
 const missedShares = [0, 0, 0.02, 0.1];
+
+/** How long the machine's BMC takes for so many requests; 0 in a history without slow BMCs. */
+export const timeOfRequests = (count: number, { name }: FakeMachine, { bmcs }: Pick<Scene, "bmcs">): number =>
+  count * (bmcs.traitsOf(name).requestMs ?? 0);
 
 const unplugged = new WeakSet<FakeMachine>();
 
