@@ -14,7 +14,7 @@ import {
   type Use,
 } from "#events";
 import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../shared/rules/acts.ts";
-import { cephBlocklistStep, powerOnQuestion } from "../shared/rules/journals.ts";
+import { cephBlocklistStep, coldStartWait, powerOnQuestion } from "../shared/rules/journals.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
@@ -72,6 +72,8 @@ export function burstGuard(options: {
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
     // Nor does a machine whose BMC has not taken the power-off.
     if (summary.stalled !== undefined && !summary.switched) return undefined;
+    // Nor does one that stays off until a cold start.
+    if (summary.status === "waiting" && summary.step === coldStartWait) return undefined;
     if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is being recovered first (run ${run})`, behind: run };

@@ -11,6 +11,7 @@ import type { StormLimits } from "../shared/rules/storms.ts";
 import type { BuiltinGuard } from "../shared/rules/verdict.ts";
 import { cannotBeCut } from "../shared/rules/ways.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
+import { unlessBlackoutExplains, waitsForColdStart } from "./blackout.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
@@ -95,7 +96,7 @@ export function createGuards(
   const undrilled = (machine: string) => drillLapsed(machine, settings, ports, identity);
   const sources = { ...runtime, inventory: ports.inventory };
   const { hasQuiet, watts } = ports.policy;
-  const guards = [
+  const guards: BuiltinGuard[] = [
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
     ledgerGuard((machine) => runtime.ledger.of(machine)),
@@ -145,6 +146,7 @@ export function createGuards(
       sources,
       clock,
       limits: options.storm,
+      waitsForColdStart: (intent) => waitsForColdStart(intent, guards, sources),
     }),
     ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
     ...(repairsSick(ports) ? [sickStormGuard(ports, runtime)] : []),
@@ -181,7 +183,7 @@ export function createGuards(
     quorumGuard({ ...ports, clock, ledger: runtime.ledger, node, reservations, runs, now }),
     // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
-  ].map((guard) => duringQuorumLoss(guard, ports));
+  ].map((guard) => duringQuorumLoss(unlessBlackoutExplains(guard, sources), ports));
   if (ports.supplies.length === 0) return guards;
   return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }

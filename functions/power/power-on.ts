@@ -1,4 +1,4 @@
-import { powerOnRequested } from "#events";
+import { type Act, functionsIn, powerOnRequested, RefusedError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewStart } from "../shared/previews/power.ts";
 import { passive } from "../shared/rules/traits.ts";
@@ -38,15 +38,15 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const { confirm, machine } = event.data;
+    const isColdStart = functionsIn(event).at(-1) === "cold-start";
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
-    // Check the DaemonSets only if this power-on ends a fence. Any other power-on may be part of a cold start, in which DaemonSets wait for
-    // machines that are still off.
-    const agents = step.self.marks.includes("out-of-service-taint") ? await noteLastAgents(machine, step, ports) : {};
+    // Check the DaemonSets only if this power-on ends a fence. While a whole site starts, they wait for machines that are still off.
+    const agents = !isColdStart && step.self.marks.includes("out-of-service-taint") ? await noteLastAgents(machine, step, ports) : {};
     await restoreIfAsleep(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
     const whileOff = await probeWhileOff(machine, step, ports);
-    const result = await switchOn(machine, step, ports);
+    const result = await switchOn(machine, step, ports, isColdStart ? endingIfStillOff : undefined);
     if (ports.cluster.absent) return await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
@@ -58,3 +58,10 @@ export default defineRunbook(
     await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
   },
 );
+
+/** Ends the run if the machine has certainly not started. A parked run would keep the machine, so that no recovery could free its pods. */
+function endingIfStillOff(act: Act): Act {
+  if (act.verb !== "power-on") return act;
+  const hint = "Check its power supplies and its BMC";
+  return { ...act, refusal: (seen) => new RefusedError(`${act.machine} did not power on (last seen: ${seen})`, { hint }) };
+}

@@ -21,7 +21,7 @@ export const machineHelp = {
     ],
   },
   blackout: {
-    meaning: "Most machines were found off together, so the site has lost power. Their recoveries wait, and raise no other alarms.",
+    meaning: "Most machines were found off together, so the site has lost power. They wait for a cold start, and raise no other alarms.",
     causes: "A utility power failure, a tripped breaker or an empty UPS battery, with firmware that stays off when power returns.",
     steps: [
       step("Check that power is stable, then start the machines in order and approve the plan", "lightsout cold-start"),

@@ -1,5 +1,6 @@
 import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
 import { humanDuration, type Incident, onDeviceFailure, type RuntimeContext } from "#events";
+import { isDownInBlackout } from "../../shared/records/blackout.ts";
 
 /** What this process has last seen of a machine. */
 export interface LastSeen {
@@ -27,7 +28,7 @@ export interface LastSeen {
 export async function openIncident(
   { healthyAt, isAnnounced, machine, node, renewedAt, wasExcused }: LastSeen,
   known: { readonly doubt: string | undefined; readonly switchedAt: string | undefined },
-  { cluster, runtime: { clock, incidents } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
+  { cluster, runtime: { clock, incidents, store } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
 ): Promise<Incident> {
   const { doubt, switchedAt = "" } = known;
   const pods = await cluster.pods(machine).catch(onDeviceFailure([]));
@@ -42,6 +43,8 @@ export async function openIncident(
     silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, Date.parse(switchedAt) || 0)),
     ...workloadsOn(pods),
     ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
+    // No workload has caused a blackout.
+    ...((await isDownInBlackout(store, machine, now)) && { suspects: [], newcomers: [] }),
     ...(lastLease !== undefined && { lastLease }),
     ...(isAnnounced && { announced: true }),
     ...(doubt !== undefined && { doubt }),

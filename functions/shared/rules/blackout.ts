@@ -10,6 +10,8 @@ export interface Blackout {
   readonly easedAt?: number;
   /** Absent while the blackout is only suspected. Machines may be booting for `bootMs` after `startedAt`, the last sign of a start. */
   readonly confirmed?: { readonly startedAt: number; readonly bootMs: number };
+  /** The run of the last cold start that has worked on this blackout. */
+  readonly coldStart?: string;
 }
 
 /** A machine whose power can be read. */
@@ -28,6 +30,8 @@ const togetherMs = 30 * minuteMs;
 const bmcStartMs = 10 * minuteMs;
 /** Within this time after a BMC first reads Off, all other BMCs have been polled again. */
 const confirmMs = 2 * minuteMs;
+/** Firmware and a cold start power machines on one after another, with shorter pauses than this. */
+const staggerMs = 5 * minuteMs;
 
 /** Why the recovery of a machine in a blackout waits. */
 export const blackoutReason = "the site lost power. To start its machines in order: lightsout cold-start";
@@ -46,6 +50,10 @@ export function isInBlackout({ confirmed }: Blackout, power: PowerSeen | undefin
   if (!confirmed) return false;
   return !power || seemsDark(power) || Math.abs(now - confirmed.startedAt) < confirmed.bootMs;
 }
+
+/** Whether the machine reads Off, and no machine has started for so long that it is not about to start either. */
+export const staysOffAfter = ({ confirmed }: Blackout, power: PowerSeen | undefined, now: number): boolean =>
+  confirmed !== undefined && readsOff(power) && Math.abs(now - confirmed.startedAt) >= staggerMs;
 
 /** Whether a blackout is suspected, and a machine was found off so recently that the next readings may confirm it. */
 export const mayBeConfirmed = (blackout: Blackout | undefined, offAt: number | undefined, now: number): boolean =>
@@ -72,8 +80,12 @@ function nextSuspected(before: Blackout | undefined, witnesses: readonly Witness
   return Math.abs(now - easedAt) < bmcStartMs ? { since: before.since, easedAt } : undefined;
 }
 
-/** The blackout after the latest readings; `undefined` if there is none, or it is over. */
-export function nextBlackout(before: Blackout | undefined, witnesses: readonly Witness[], now: number): Blackout | undefined {
+/**
+ * The blackout after the latest readings; `undefined` if there is none, or it is over.
+ *
+ * @param hasTriedAll whether a cold start has run to its end
+ */
+export function nextBlackout(before: Blackout | undefined, witnesses: readonly Witness[], now: number, hasTriedAll = false): Blackout | undefined {
   const expected = witnesses.filter(({ isExpected }) => isExpected);
   if (!before?.confirmed) {
     const suspected = nextSuspected(before, witnesses, now);
@@ -87,6 +99,8 @@ export function nextBlackout(before: Blackout | undefined, witnesses: readonly W
   const startOf = ({ power }: Witness): number => (power?.state === "on" ? Math.min(now, timeOf(power.since)) : 0);
   const startedAt = expected.reduce((last, one) => Math.max(last, startOf(one)), before.confirmed.startedAt);
   const mayBoot = Math.abs(now - startedAt) < bootMs;
-  const lasts = expected.some(({ power, serves }) => readsOff(power) || (mayBoot && !serves));
-  return lasts ? { since: before.since, confirmed: { startedAt, bootMs } } : undefined;
+  // If a cold start has brought the site back, a machine that is still off has a fault of its own.
+  const explainsOff = !hasTriedAll || !expected.some(({ serves }) => serves);
+  const lasts = expected.some(({ power, serves }) => (readsOff(power) ? explainsOff : mayBoot && !serves));
+  return lasts ? { ...before, confirmed: { startedAt, bootMs } } : undefined;
 }

@@ -136,6 +136,8 @@ export const restorePrefix = "restore its old configuration: ";
 
 /** The step in which a recovery asks whether to power on a machine that it has found off. */
 export const powerOnQuestion = "bring it back";
+/** The step in which a recovery leaves a machine off after a blackout. */
+export const coldStartWait = "the site lost power: waiting for lightsout cold-start";
 
 /** The prefix of the steps with which a drill forces its machine off and brings it back. */
 export const forcedPrefix = "forced cycle: ";

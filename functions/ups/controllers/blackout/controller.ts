@@ -1,6 +1,8 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
+  createRuns,
+  outcomeOfRun,
   isSameJson,
   type LedgerEntry,
   machineToken,
@@ -21,7 +23,7 @@ import { type MachineFacts, shouldServe } from "../../../shared/fleet/status.ts"
 import { bootTimeout } from "../../../shared/probes/lost.ts";
 import { blackoutRecord } from "../../../shared/records/blackout.ts";
 import { type Blackout, isInBlackout, nextBlackout, seemsDark, type Witness } from "../../../shared/rules/blackout.ts";
-import { blackoutProblem } from "./problems.ts";
+import { blackoutProblem, openColdStarts } from "./problems.ts";
 
 const everyMs = 10_000;
 
@@ -55,6 +57,12 @@ export function blackoutController(runtime: RuntimeContext, ports: Ports, observ
     return dark >= 2 && dark > on;
   };
 
+  const hasRunToItsEnd = async (run: string | undefined): Promise<boolean> => {
+    const summary = run === undefined ? undefined : await createRuns(store).get(run);
+    const status = summary && outcomeOfRun(summary)?.status;
+    return status === "ok" || status === "failed";
+  };
+
   const read = async (before: Blackout | undefined): Promise<{ blackout: Blackout | undefined; fleet: readonly MachineFacts[] }> => {
     if (!before && !(await areMostDark())) return { blackout: undefined, fleet: [] };
     const nodes = ports.cluster.index?.()?.byMachine ?? nodesSeen(ports.cluster);
@@ -69,7 +77,9 @@ export function blackoutController(runtime: RuntimeContext, ports: Ports, observ
           bootMs: milliseconds(bootTimeout(facts.machine.name, ports)),
         }),
       );
-    return { blackout: nextBlackout(before, witnesses, clock.now()), fleet };
+    const working = before?.confirmed && (await openColdStarts(picture)).find(({ status }) => status !== "asking");
+    const known = working ? { ...before, coldStart: working.run } : before;
+    return { blackout: nextBlackout(known, witnesses, clock.now(), await hasRunToItsEnd(known?.coldStart)), fleet };
   };
 
   const inputs = [recordChanges(picture, { seen: powerRecord.isKey, ledger: true, settings: true }), nodeChanges(observed)];

@@ -7,6 +7,7 @@ import {
   listed,
   type Problem,
   plural,
+  type RunSummary,
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
@@ -16,6 +17,10 @@ import { type Blackout, readsOff } from "../../../shared/rules/blackout.ts";
 import { coldStartObstacle } from "../../../shared/rules/ups/battery.ts";
 
 const namesOf = (some: readonly MachineFacts[]): string[] => some.map(({ machine }) => machine.name);
+
+/** The cold starts that are running, or wait for approval. */
+export const openColdStarts = async (picture: RuntimeContext["picture"]): Promise<RunSummary[]> =>
+  (await createRuns(await picture.read()).open()).filter(({ event }) => builtinTypeOf(event) === coldStartRequested.type);
 
 /**
  * The single problem that is reported for a site that has lost power. It is urgent while machines are off and no cold start is powering
@@ -30,7 +35,7 @@ export async function blackoutProblem(
   { supplies }: Pick<Ports, "supplies">,
 ): Promise<Problem> {
   const store = await picture.read();
-  const starts = (await createRuns(store).open()).filter(({ event }) => builtinTypeOf(event) === coldStartRequested.type);
+  const starts = await openColdStarts(picture);
   const off = namesOf(expected.filter(({ power }) => readsOff(power)));
   const manual = namesOf(expected.filter(({ machine }) => !machine.bmc && !machine.mains));
   const byHand = manual.length > 0 && { hands: `Check ${listed(manual)}, which Lightsout cannot power on` };

@@ -99,6 +99,59 @@ test("workers that stay off after the control planes have started by themselves 
   expect([await finishColdStart(site), notReady(site)]).toEqual([["normal blackout"], ["w-3"]]);
 });
 
+const marksOf = ({ node, pods, volumes }) => [node.unschedulable, node.taintedAt !== undefined, pods.length + volumes.length];
+const fenced = [true, true, 0];
+const unmarked = [false, false, 0];
+
+/** After the blackout, the machines `off` stay off. The last two workers each have a pod of one StatefulSet, with a volume. */
+async function afterBlackout(off: readonly string[]) {
+  const site = await startSite({ names, before: stayOff });
+  for (const box of site.world.machines()) if (!off.includes(box.name)) box.host.whenMainsReturn = "on";
+  const boxes = ["w-2", "w-3"].map((name) => site.world.machine(name));
+  for (const box of boxes) Object.assign(box, { pods: [{ name: `db-${box.name}`, owner: "StatefulSet/db", risk: "gpu" }], volumes: [box.name] });
+  await cutPower(site);
+  return { site, boxes };
+}
+
+test("machines that stay off are fenced, and return unmarked after a cold start or a press of the button", async () => {
+  const { boxes, site } = await afterBlackout(["w-2", "w-3"]);
+  await site.pass(8);
+  expect(boxes.map(marksOf)).toEqual([fenced, fenced]);
+  await site.pass(15);
+  await expectOneProblem(site, "The site lost power: 2 machines are off");
+  expect(boxes.flatMap(({ writes }) => writes)).toEqual([]);
+
+  boxes[0].press("on");
+  await site.pass(4);
+  expect(boxes.map(marksOf)).toEqual([unmarked, fenced]);
+  await site.cli("cold-start");
+  expect([await finishColdStart(site), notReady(site)]).toEqual([["normal blackout"], []]);
+  expect([boxes.map(marksOf), site.world.violations()]).toEqual([[unmarked, unmarked], []]);
+});
+
+test.each([
+  ["all machines", names, "w-3 is off"],
+  ["two fenced machines", ["w-2", "w-3"], "w-3 did not power on"],
+])("after a cold start of %s, one with a dead power supply is fenced, and is the only problem", async (_, off, what) => {
+  const { boxes, site } = await afterBlackout(off);
+  const [, dead] = boxes;
+  dead.bmc.ignores = Number.POSITIVE_INFINITY;
+  await site.pass(8);
+  await site.cli("cold-start");
+  await site.pass(0.5);
+  await site.cli(`approve ${(await questionsOf(site))[0].run} --yes`);
+  await site.pass(15);
+  expect([notReady(site), marksOf(dead)]).toEqual([["w-3"], fenced]);
+  expect(await problemsOf(site)).toMatchObject([{ machines: ["w-3"], what: expect.stringContaining(what) }]);
+  expect((await site.cli("runs")).out).toMatch(/cold-start.*failed/);
+
+  dead.bmc.ignores = 0;
+  await site.cli("release w-3");
+  await site.cli("power on w-3");
+  await site.pass(5);
+  expect([await problemsOf(site), notReady(site), marksOf(dead)]).toEqual([[], [], unmarked]);
+});
+
 test("a blackout that spares the control planes is no mass failure, also while its machines boot by hand", async () => {
   const workers = ["w-1", "w-2", "w-3", "w-4"];
   const site = await startSite({ names: [...names, "w-4"], before: stayOff });
