@@ -13,6 +13,8 @@ export interface Incident {
   readonly reason: string;
   /** Wall clock milliseconds. */
   readonly openedAt: number;
+  /** The event position at that time, which orders it even if a clock is wrong. Versions before 0.8.0 did not store it. */
+  readonly openedPosition?: number;
   readonly closedAt?: number;
   /** Its last sign of life, or the end of the time in which none could be expected or seen. On the same clock as `openedAt`. */
   readonly silentSince?: number;
@@ -91,13 +93,15 @@ export function createIncidents(store: EventStore): Incidents {
     of: async (machine) => (await records.get(encodeToken(machine)))?.value,
     all: async () => (await records.all()).map((record) => record.value),
     async open(machine, reason, now, { healthyAt = now, ...seen } = {}) {
+      const openedPosition = await position();
       const fresh: Incident = {
         machine,
         id: stableId(machine, now, reason),
         state: "open",
         reason,
         openedAt: now,
-        position: await position(),
+        openedPosition,
+        position: openedPosition,
         round: 1,
         ...seen,
       };

@@ -55,6 +55,24 @@ export function againGuard(options: {
     const recent = await options.runs.since(Date.parse(since) - maxClockSkewMs, machine);
     return recent.filter((run) => run.event.id === event && outcomeOfRun(run)?.code === "not-booted");
   };
+  const maySwitch = (run: RunSummary): boolean =>
+    options.functions.find(({ id }) => id === run.function)?.acts.some((verb) => switchesOff(verb) || switchesOn(verb)) ?? true;
+  /** The runs that have switched the machine's power since the incident was opened. */
+  const runsDuring = async ({ machine, openedAt, openedPosition }: Incident): Promise<readonly RunSummary[]> => {
+    const found: RunSummary[] = [];
+    for await (const run of options.runs.newest(machine)) {
+      if (!maySwitch(run)) continue;
+      const { entries } = await readJournal(options.store, run.subject);
+      const act = lastSwitch(entries);
+      if (!act) continue;
+      const outcome = outcomeOf(entries, act);
+      const isDuring = outcome && openedPosition !== undefined ? outcome.position >= openedPosition : (outcome ?? act).at >= openedAt;
+      if (isDuring) found.push(run);
+      // One run has the machine at a time, so all older runs switched it even earlier.
+      else if (run.status === "finished") break;
+    }
+    return found;
+  };
   return {
     name: "again",
     // An earlier power cycle cannot be undone. If the machine returns, `overtakenBy` ends the approval request.
@@ -70,10 +88,9 @@ export function againGuard(options: {
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
       if (ids.length === 0) return allow("it has no open incident");
       const since = ids.length === 1 && latest !== undefined && ids[0] === latest.id ? latest.openedAt - maxClockSkewMs : 0;
-      const others = (await options.runs.since(since, machine)).filter((other) => {
-        if (other.run === run) return false;
-        return isRecovery(builtinTypeOf(other.event)) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
-      });
+      const recoveries = (await options.runs.since(since, machine)).filter((other) => isRecovery(builtinTypeOf(other.event)));
+      const during = open ? await runsDuring(open) : [];
+      const others = [...during, ...recoveries].filter((other) => other.run !== run);
       const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
       // No incident is opened while an upgrade or a configuration change claims the machine, so search the older runs too.
@@ -84,11 +101,7 @@ export function againGuard(options: {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
         const hasHung = changes.includes(other) && bootEndedByCut(entries) === open?.bootID;
-        if (
-          at === undefined ||
-          !(earlier.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
-        )
-          continue;
+        if (at === undefined || !(earlier.includes(other) || hasHung || workedOn(entries, ids) || during.includes(other))) continue;
         if (isOrderedRecovery(intent)) {
           // Wait while the machine may still be booting. After that, a recovery that an operator requested after the earlier power change
           // counts as approval.

@@ -145,6 +145,7 @@ export const incident = component<Incident>()(
       state: z.enum(["open", "closed"]),
       reason: z.string(),
       openedAt: z.number(),
+      openedPosition: z.number().describe("the event position when it was opened").exactOptional(),
       closedAt: z.number().exactOptional(),
       silentSince: z.number().exactOptional().describe("the last sign of life, which starts the grace period"),
       announced: z.literal(true).exactOptional().describe("its Node had announced a shutdown"),

@@ -93,3 +93,18 @@ test("a hung machine that a person has power-cycled without success is not power
   );
   expect(verbs(box)).toEqual(["force-off", "power-on"]);
 });
+
+test("an earlier power cycle is not part of a new failure, although the clock was set back in between", async () => {
+  const rig = await startRig({ machines: rack.slice(0, 3), watch: true });
+  const box = rig.world.machine("gpu-02");
+  expect(await rig.ended(await rig.say("power-cycle", { machine: "gpu-02" }))).toBe("ok");
+  await rig.clock.sleep(10 * 60_000);
+  const { now } = rig.clock;
+  Object.assign(rig.clock, { now: () => now() - 3_600_000 });
+  await rig.clock.sleep(5 * 60_000);
+  box.hang();
+  await rig.clock.sleep(3 * 60_000);
+  Object.assign(rig.clock, { now });
+  await rig.clock.sleep(10 * 60_000);
+  expect([box.did.on, box.isReady()]).toEqual([2, true]);
+});
