@@ -42,8 +42,9 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
       if (lastAct(entries, changesFirmware)) return { run, mayFlash: true };
       const on = lastAct(entries, switchesOn);
       if (!on || (outcomeOf(entries, on)?.at ?? Number.POSITIVE_INFINITY) < until) return { run };
-      // Use the first attempt: a power-on that seemed to fail may have started the machine.
-      const first = entries.find((entry) => entry.is === "intent" && entry.step === on.step && entry.at >= since);
+      // Use the first attempt after the last refusal: a power-on that only seemed to fail may have started the machine.
+      const refusedAt = entries.findLastIndex((entry) => entry.is === "outcome" && entry.step === on.step && entry.sent === false);
+      const first = entries.slice(refusedAt + 1).find((entry) => entry.is === "intent" && entry.step === on.step && entry.at >= since);
       return first ? { run, onAt: first.at } : { run };
     }
     return {};

@@ -5,6 +5,7 @@ import powerCycle from "#functions/power/power-cycle.ts";
 import { createBootWatcher } from "#functions/recovery/controllers/boot-watcher.ts";
 import { readBoots } from "#functions/shared/fleet/boots.ts";
 import { type Rig, rack, startRig } from "../rig.ts";
+import { createSlowDevices } from "../slow-devices.ts";
 
 const name = "gpu-02";
 const start = () => startRig({ machines: rack.slice(0, 3), watch: true, functions: [drill, powerCycle] });
@@ -30,6 +31,19 @@ test("a boot after Lightsout has switched the machine on is cold, and counts onc
     [false, 60],
     [false, 110],
   ]);
+});
+
+test.each([
+  ["refuses the power-on for a minute", 60_000, 0],
+  ["takes 6 s for a request", 0, 6000],
+])("the wait for a BMC that %s is not learned as boot time", async (_, busyAfterMs, requestMs) => {
+  const rig = await startRig({ machines: rack.slice(0, 3), watch: true, functions: [drill], devices: createSlowDevices({ requestMs }) });
+  const box = rig.world.machine(name);
+  box.host.bootMs = 100_000;
+  box.bmc.busyAfterMs = busyAfterMs;
+  const run = await rig.say("drill-requested", { machine: name, forceOff: false });
+  await rig.answer(run, true);
+  expect([await rig.ended(run), await bootsOf(rig)]).toEqual(["ok", [[true, 110]]]);
 });
 
 test("a drill from before the record counts, and a series of restarts does not displace it", async () => {

@@ -21,5 +21,5 @@ export function measureBmcSpeed(machine: string, step: Step, { history, inventor
     }
     return present({ requestMs: times.toSorted((one, other) => one - other)[Math.floor((times.length - 1) / 2)] });
   };
-  return step.read("measure the speed of its BMC", measure, { timeout: "5m" });
+  return step.read("measure the speed of its BMC", measure);
 }

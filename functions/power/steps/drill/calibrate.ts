@@ -21,9 +21,7 @@ const slowLogMs = 15_000;
 export async function calibrate(machine: string, isManual: boolean, step: Step, ports: Ports): Promise<void> {
   const { evidence } = ports.history;
   if (ports.cluster.absent || !ports.inventory.machine(machine).bmc) return;
-  const before = await step.read("read its boot signals", (signal) => signalsOrObstacle(machine, isManual, ports, signal), {
-    timeout: "5m",
-  });
+  const before = await step.read("read its boot signals", (signal) => signalsOrObstacle(machine, isManual, ports, signal), {});
   const measured = typeof before === "string" ? { whyNot: before } : await measure(machine, { before, isManual }, step, ports);
   await step.run("keep its calibration", async (signal) =>
     evidence.calibrate(machine, measured, (await nodeIfReachable(machine, ports, signal))?.memory),
@@ -92,7 +90,7 @@ async function measure(
   const notRebooted: Measured = { whyNot: "it did not reboot in time" };
   const withinMs = milliseconds(bootTimeout(machine, ports)) + (isManual ? manualMs : 0);
   const name = isManual ? manualRebootStep : "watch its boot signals";
-  const measured = await run.until(name, sample, { every: "2s", timeout: "5m", within: `${withinMs}ms`, planned: notRebooted });
+  const measured = await run.until(name, sample, { every: "2s", within: `${withinMs}ms`, planned: notRebooted });
   await proveReturned(machine, step, ports, isManual && !measured ? null : bootId, system);
   return measured ?? notRebooted;
 }

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { chooseSignal, whyNoSignal } from "#functions/power/rules/drill/calibration.ts";
 import { fastSite, name } from "../../recovery/fast-site.ts";
+import { createSlowDevices } from "../../slow-devices.ts";
 
 /** One character for each 10 s. The machine answers at first and at last. */
 const life = "++......++";
@@ -38,9 +39,8 @@ test("a drill passes if no signal moves, and why says so", async () => {
 });
 
 test.each([3000, 6000])("a drill stores and prints the speed of a BMC that takes %i ms, and calibrates", async (requestMs) => {
-  const { box, failover, pass, rig, runDrill } = await fastSite({ isDrilled: false, post: 60 });
+  const { box, failover, pass, rig, runDrill } = await fastSite({ isDrilled: false, post: 60, devices: createSlowDevices({ requestMs }) });
   box.volumes = [];
-  box.bmc.answerMs = requestMs;
   const run = await runDrill();
   expect(await rig.ended(run)).toBe("ok");
   expect((await rig.ports.drills.of(name))?.requestMs).toBe(requestMs);
