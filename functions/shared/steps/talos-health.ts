@@ -6,9 +6,9 @@ import { talosFaultSuffix } from "../rules/journals.ts";
 import { misconfigurationOf } from "../rules/talos-health.ts";
 
 /** A site's own function has the Talos port only if it lists it in `uses`. */
-export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Partial<Pick<PublicPorts, "talos">>;
+export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Partial<Pick<PublicPorts, "talos" | "history">>;
 
-export const hasTalosAccess = (ports: TalosHealthPorts): ports is Required<TalosHealthPorts> =>
+export const hasTalosAccess = (ports: TalosHealthPorts): ports is TalosHealthPorts & Pick<PublicPorts, "talos"> =>
   ports.talos !== undefined && !ports.talos.absent;
 
 /**
@@ -23,6 +23,8 @@ export async function requireTalosRunning(machine: string, step: Step, ports: Ta
     const { isBack, seen } = await judgeTalos(machine, ports, signal);
     // Run listings show the message of this error as the reason for the wait.
     if (!isBack) throw new Error(seen);
+    // The next examination also replaces an outdated diagnosis, so a store that fails here must not fail the verification.
+    await ports.history?.noteTalosRuns?.(machine).catch(() => undefined);
     return seen;
   };
   if (await step.until(name, isRunning, { every: "2s", within: bootTimeout(machine, ports), planned: "running" })) return;

@@ -52,5 +52,5 @@ export interface ExtendedPorts {
   readonly restrictions: PublicRestrictions;
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
     | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware"
-    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "moment" | "mono" | "unverifiedChange">;
+    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "noteTalosRuns" | "moment" | "mono" | "unverifiedChange">;
 }

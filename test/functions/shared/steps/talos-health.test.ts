@@ -257,3 +257,16 @@ test.for(mistakes)("the advised config apply returns a machine that is quarantin
   await pass(5);
   expect([box.isReady(), box.node.unschedulable, await entries()]).toEqual([true, false, []]);
 });
+
+test("the diagnosis of an unfinished boot is gone as soon as a run has verified the machine", async () => {
+  const { correct, diagnosis, rig, run } = await misconfigured(extension, machine, {});
+  const ending = run("power-cycle");
+  await rig.until(
+    "it is diagnosed",
+    async () => (await diagnosis()) && rig.world.machine(machine).did.on > 0 && rig.world.machine(machine).isReady(),
+  );
+  await rig.clock.sleep(20_000);
+  expect(await diagnosis()).toBeDefined();
+  correct();
+  expect([(await ending).status, await diagnosis()]).toEqual(["ok", undefined]);
+});
