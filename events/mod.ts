@@ -102,7 +102,14 @@ export {
   type Watts,
   wattsKey,
 } from "./observed/power.ts";
-export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./observed/power-failure.ts";
+export {
+  bmcFailureText,
+  isMissedReading,
+  type PowerFailure,
+  powerFailureOf,
+  powerFailureText,
+  retryIfMissed,
+} from "./observed/power-failure.ts";
 export {
   type GapFinding,
   hasStartedAfterLongSilence,

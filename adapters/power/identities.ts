@@ -1,4 +1,4 @@
-import { type Clock, dayMs, explain, isSameJson, type PowerSeen, UnsupportedError } from "#events";
+import { type Clock, dayMs, explain, isMissedReading, isSameJson, type PowerSeen, retryIfMissed, UnsupportedError } from "#events";
 import type { Powers } from "./port.ts";
 
 /** How long the capabilities of a BMC are cached while its identity stays the same. */
@@ -39,19 +39,23 @@ export function createIdentities(
   const withIdentity = async (seen: PowerSeen, usesCache: boolean, signal: AbortSignal): Promise<PowerSeen> => {
     const { identityError, ...others } = seen;
     const { machine } = seen;
+    const isRetry = identityReads.get(machine)?.retryMs !== undefined;
+    const isWanted = (): boolean => !signal.aborted && seen.state !== "off";
     identityReads.set(machine, { at: clock.mono() });
     try {
       const device = power.of(machine);
-      const identity = await device.identity(signal);
+      const identity = await retryIfMissed(() => device.identity(signal), clock, isWanted);
       if (usesCache && isSameJson(identity, seen.bmc?.identity)) return seen;
-      const can = [...(await device.capabilities(signal))];
+      const can = [...(await retryIfMissed(() => device.capabilities(signal), clock, isWanted))];
       const from = options.bmcOf?.(machine);
       return { ...others, bmc: { at: new Date(clock.now()).toISOString(), ...(from !== undefined && { from }), identity, can } };
     } catch (error) {
       // Outlets have no identity, and the BMC of a machine that is off may have no power.
       const isExpected = error instanceof UnsupportedError || seen.state === "off";
       identityReads.set(machine, { at: clock.mono(), retryMs: isExpected || identityError ? identityEveryMs : identityRetryMs });
-      return isExpected ? seen : { ...others, identityError: identityError ?? explain(error) };
+      // The BMC has just reported its power state, so a missed reading is a fault only if the next one fails too.
+      const mayPass = isMissedReading(error) && !isRetry;
+      return isExpected || mayPass ? seen : { ...others, identityError: identityError ?? explain(error) };
     }
   };
 

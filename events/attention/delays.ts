@@ -1,11 +1,14 @@
 // How long each problem has lasted. A worker measures that on its monotonic clock. The store keeps when each pending problem began, so that
 // a reload, a restart or a new leader continues the delay.
+import { traitsOf } from "../problems/kinds.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { singleRecord } from "../store/typed-records.ts";
 
 /** Something that is listed only after it has lasted for `afterMs`. */
 interface Delayed {
   readonly afterMs?: number;
+  readonly kind?: string | undefined;
+  readonly machines?: readonly string[] | undefined;
 }
 
 /** What has lasted long enough, and what has not. */
@@ -38,6 +41,8 @@ const maxStored = 2000;
 export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "clock" | "picture" | "store">): Delays {
   /** When each problem began on the monotonic clock, by source and id. */
   const began = new Map<string, ReadonlyMap<string, number>>();
+  /** When each machine joined a problem whose kind `isDelayedPerMachine`, by id and machine. */
+  const machinesBegan = new Map<string, ReadonlyMap<string, number>>();
   /** Changes that are not stored yet. `undefined` ends a delay. */
   const changes = new Map<string, StoredDelay | undefined>();
   /** Until when an entry that another worker listed needs no new delay. A source that has just started may miss its problem at first. */
@@ -54,7 +59,15 @@ export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "cl
     if (afterMs > 0) changes.set(id, { id, since: now, expires: now + afterMs + handoverMs });
     return clock.mono();
   };
+  /** Since when the machine that a problem has named for longest is part of it. The first machines date from `since`. */
+  const oldestMachineSince = (id: string, machines: readonly string[], since: number): number => {
+    const known = machinesBegan.get(id);
+    const times = new Map(machines.map((machine) => [machine, known ? (known.get(machine) ?? clock.mono()) : since]));
+    machinesBegan.set(id, times);
+    return times.values().reduce((oldest, time) => Math.min(oldest, time), clock.mono());
+  };
   const end = (id: string): void => {
+    machinesBegan.delete(id);
     inherited.delete(id);
     if (stored.has(id) || changes.has(id)) changes.set(id, undefined);
   };
@@ -73,11 +86,14 @@ export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "cl
       const current = new Map<string, number>();
       const { due = [], pending = [] } = Object.groupBy(items, (item) => {
         const id = idOf(item);
-        const { afterMs = 0 } = item;
+        const { afterMs = 0, kind = "", machines = [] } = item;
         const since = before?.get(id) ?? start(id, afterMs);
         current.set(id, since);
-        if (listed.has(id) || since + afterMs <= clock.mono()) return "due";
-        dueAt = Math.min(dueAt, since + afterMs);
+        const ofProblem = listed.has(id) ? Number.NEGATIVE_INFINITY : since;
+        const isPerMachine = traitsOf(kind).isDelayedPerMachine && machines.length > 0;
+        const from = isPerMachine ? oldestMachineSince(id, machines, ofProblem) : ofProblem;
+        if (from + afterMs <= clock.mono()) return "due";
+        dueAt = Math.min(dueAt, from + afterMs);
         return "pending";
       });
       for (const id of before?.keys() ?? []) if (!current.has(id)) end(id);

@@ -1,4 +1,5 @@
-import { explain, LightsoutError } from "../util/errors.ts";
+import type { Clock } from "../util/clock.ts";
+import { DeviceError, explain, LightsoutError } from "../util/errors.ts";
 
 /** Why a BMC or an outlet cannot be read. */
 export interface PowerFailure {
@@ -21,6 +22,29 @@ const causes: Readonly<Record<string, PowerFailure["cause"]>> = {
 export function powerFailureOf(error: unknown): PowerFailure {
   const cause = error instanceof LightsoutError ? causes[error.code] : undefined;
   return { ...(cause && { cause }), why: explain(error) };
+}
+
+/** Whether a device has not answered, as opposed to answering with an error. */
+export const isMissedReading = (error: unknown): boolean =>
+  error instanceof DeviceError && (error.code === "LO_BMC_TIMEOUT" || error.code === "LO_BMC_UNREACHABLE");
+
+const maxTries = 4;
+/** A reading is not repeated after this time, so that a BMC that hangs is reported soon. */
+const retryWithinMs = 45_000;
+
+/**
+ * Repeats a background reading that got no answer, while `isWanted`. Many BMCs drop a request now and then, so in a large fleet some
+ * reading has always just failed.
+ */
+export async function retryIfMissed<Result>(read: () => Promise<Result>, clock: Clock, isWanted: () => boolean): Promise<Result> {
+  const until = clock.mono() + retryWithinMs;
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!isMissedReading(error) || tries === maxTries || clock.mono() >= until || !isWanted()) throw error;
+    }
+  }
 }
 
 const words = { login: "login rejected", certificate: "certificate not trusted", error: "error" } as const;

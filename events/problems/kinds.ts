@@ -28,6 +28,8 @@ export interface KindTraits<Kind extends string = ProblemKind> {
   readonly isWait?: true;
   /** It is expected after a person has said to leave the machine alone, so it does not alert that person again. */
   readonly followsDecline?: true;
+  /** Its delay must pass for one and the same machine, because brief faults of different machines overlap in a large fleet. */
+  readonly isDelayedPerMachine?: true;
 }
 
 const outage = { covers: "any-diagnosis" } as const;
@@ -108,9 +110,9 @@ const kinds = {
   // BMCs, outlets and batteries
   "bmc-lost": { covers: "down" },
   "outlets-lost": { covers: "down" },
-  bmc: {},
+  bmc: { isDelayedPerMachine: true },
   firmware: { explains: ["bmc"] },
-  outlets: {},
+  outlets: { isDelayedPerMachine: true },
   "bmc-hands": { mayBeOutage: true },
   "bmc-critical": {},
   "bmc-warning": {},

@@ -1,4 +1,4 @@
-import { answerOrReason, bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, shareOf } from "#events";
+import { answerOrReason, bucketCopy, type Controller, powerRecord, type RuntimeContext, resyncMs, retryIfMissed, shareOf } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { hindranceOfActivity } from "../../shared/rules/recovery/preconditions.ts";
 import { hindranceRecord } from "./records.ts";
@@ -38,7 +38,8 @@ export function activityController(
   const read = async (machine: string, signal: AbortSignal): Promise<void> => {
     queued.delete(machine);
     readAt.set(machine, clock.mono());
-    const found = hindranceOfActivity(await answerOrReason(() => power.of(machine, "to-show").activity(signal)));
+    const readActivity = () => power.of(machine, "to-show").activity(signal);
+    const found = hindranceOfActivity(await answerOrReason(() => retryIfMissed(readActivity, clock, () => !signal.aborted)));
     if (signal.aborted) return;
     await hindranceRecord.change(store, machine, (known) => {
       // A flash is not stored here. The reading has already recorded it for the firmware controller and the guard `firmware`.

@@ -77,3 +77,17 @@ test("a site's own sources and its own amendments are listed beside typed proble
   expect(await site.idsAfter(6)).toEqual(["cluster", "door", "fan", "mine"]);
   expect(await site.runtime.attention.all()).toContainEqual({ ...entry("door"), why: "heat", since: expect.any(String) });
 });
+
+test("brief silences of different BMCs neither add up to a problem, nor keep one listed", async () => {
+  const site = await start();
+  let count = 0;
+  const idsAfterSilences = async (...lasting) => {
+    for (let round = 0; round < 4; round += 1) {
+      count += 1;
+      site.problems = [{ ...problem, kind: "bmc", machines: [`m${count}`, ...lasting] }];
+      await site.idsAfter(2);
+    }
+    return site.idsAfter(0);
+  };
+  expect([await idsAfterSilences(), await idsAfterSilences("dead"), await idsAfterSilences()]).toEqual([[], ["bmc"], []]);
+});

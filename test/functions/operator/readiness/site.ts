@@ -82,7 +82,7 @@ export async function startSite({
     etcd: names.includes("cp-1"),
   });
   world.api.watchMs = pace.lookMs.nodes;
-  before?.(world);
+  before?.(world, clock);
   const faults: Record<string, unknown> = {};
   const fail = (key: string) => faults[key] && Promise.reject(faults[key]);
   const rejectedLogins: string[] = [];
