@@ -2,7 +2,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, nodeLost, offSince, powerRecord, type RuntimeContext } from "#events";
 import { blackoutRecord, isDownInBlackout } from "../shared/records/blackout.ts";
 import { staysOffAfter } from "../shared/rules/blackout.ts";
-import { allow, type BuiltinGuard } from "../shared/rules/verdict.ts";
+import { allow, type BuiltinGuard, withAdaptedChecks } from "../shared/rules/verdict.ts";
 
 type Sources = Pick<RuntimeContext, "clock" | "incidents" | "store"> & { readonly inventory: Inventory };
 
@@ -20,7 +20,7 @@ async function onlyFences({ function: spec, machine, verb }: ActIntent, { clock,
 export function unlessBlackoutExplains(guard: BuiltinGuard, sources: Sources): BuiltinGuard {
   if (guard.name !== "burst" && guard.name !== "repeat") return guard;
   const explained = allow("the site lost power, and the machine is only fenced");
-  return { ...guard, check: async (intent) => ((await onlyFences(intent, sources)) ? explained : guard.check(intent)) };
+  return withAdaptedChecks(guard, (check) => async (intent) => ((await onlyFences(intent, sources)) ? explained : check(intent)));
 }
 
 /** The guards that may ask for approval of a fence. They reserve nothing, so they can be consulted twice. */

@@ -3,28 +3,24 @@ import {
   type ControllerContext,
   clusterSeen,
   endLoss,
+  endShed,
   type Incident,
   isAsleep,
-  isBuiltinThat,
-  isRecovery,
   type Loss,
-  lastDisruption,
   nextRounds,
   nodeLostBefore,
   type ProblemSource,
   type Round,
   type Runs,
   type RuntimeContext,
-  readJournal,
   reportLosses,
   type SiteController,
   type Stop,
   stableId,
 } from "#events";
 import type { FailoverEvidence } from "../../shared/fleet/loss-evidence.ts";
-import { createTrials, isOnTrial } from "../../shared/fleet/trials.ts";
-import { awaitsManualReboot } from "../../shared/rules/journals.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
+import { hasServedSinceShed, isTakenAway } from "./expected-silence.ts";
 import { createGapWatch } from "./gaps.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
@@ -39,8 +35,6 @@ const atOnce = 16;
 /** How soon an unresponsive machine is checked again: `heldMs` while a run works on it, `wantedOffMs` when it is meant to be off. */
 const heldMs = 3000;
 const wantedOffMs = 60_000;
-/** A machine may renew its lease for this long after a request to shut down. */
-const shutdownMs = 60_000;
 
 /** The controller that detects lost (unresponsive) machines. */
 export interface LossWatcher extends SiteController {
@@ -77,8 +71,6 @@ export function recoveryController(options: {
   const source = `lightsout/${runtime.site}/cluster`;
   const keepHolds = createHeldNodes(runtime.settings);
   const noteBoots = createBootWatcher(runtime, options.runs);
-  const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
-  const trials = createTrials(runtime.store);
   /** Replaced by the timers from before a reload when the first picture arrives. */
   let timers = noLossTimers();
   const stop = new AbortController();
@@ -237,15 +229,13 @@ export function recoveryController(options: {
 
   /** Returns the incident of an unresponsive machine; `undefined` if the machine does not count as lost, or not yet. */
   const lossOf = async (machine: string, watched: Watched): Promise<Incident | undefined> => {
-    const {
-      asleep,
-      before: underWay,
-      by = "somebody",
-      since = "",
-      switched,
-      want,
-      why = "no reason given",
-    } = await runtime.ledger.of(machine);
+    const entry = await runtime.ledger.of(machine);
+    // The power failure no longer explains this silence. The guard `battery` still keeps the recovery from starting on an empty battery.
+    if (await hasServedSinceShed(entry, watched, runtime)) {
+      await runtime.ledger.change(machine, endShed);
+      return undefined;
+    }
+    const { asleep, before: underWay, by = "somebody", since = "", switched, want, why = "no reason given" } = entry;
     if (want === "off") {
       // A waking machine counts as asleep until it is in service, but nobody has requested that it be off, so it is not logged.
       if (watched.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} requested power off (${why})`);
@@ -257,7 +247,7 @@ export function recoveryController(options: {
     }
     // A power-on request may arrive before any Lightsout instance has seen the machine off.
     const wasOff = underWay?.want === "off" && !underWay.before && watched.healthyAt <= Date.parse(since);
-    if (wasOff || isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, watched))) {
+    if (wasOff || isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(watched, runtime))) {
       watched.wasExcused = true;
       watched.checkAt = clock.mono() + heldMs;
       return undefined;
@@ -297,20 +287,6 @@ export function recoveryController(options: {
     const incident = ended ? `${id} ended` : id;
     if (watched.loss?.incident !== incident) watched.loss = { incident, returned: false };
     return watched.loss.returned;
-  };
-
-  /**
-   * Whether a configuration is on trial, or the run that holds the machine has switched it off or restarted it. A run that only waits, or
-   * only changes records in the cluster, does not explain a loss.
-   */
-  const isTakenAway = async (machine: string, { healthyAt }: Watched): Promise<boolean> => {
-    if (isOnTrial(await trials.of(machine), clock.now())) return true;
-    const holder = await runtime.claims.holder(machine);
-    if (!holder || recovery.includes(holder.function)) return false;
-    const { entries } = await readJournal(runtime.store, holder.subject);
-    if (awaitsManualReboot(entries)) return true;
-    const taken = lastDisruption(entries);
-    return taken !== undefined && healthyAt < taken.until + shutdownMs;
   };
 
   const neverHealthy = async (machine: string) => {

@@ -85,7 +85,12 @@ function nextSuspected(before: Blackout | undefined, witnesses: readonly Witness
  *
  * @param hasTriedAll whether a cold start has run to its end
  */
-export function nextBlackout(before: Blackout | undefined, witnesses: readonly Witness[], now: number, hasTriedAll = false): Blackout | undefined {
+export function nextBlackout(
+  before: Blackout | undefined,
+  witnesses: readonly Witness[],
+  now: number,
+  hasTriedAll = false,
+): Blackout | undefined {
   const expected = witnesses.filter(({ isExpected }) => isExpected);
   if (!before?.confirmed) {
     const suspected = nextSuspected(before, witnesses, now);

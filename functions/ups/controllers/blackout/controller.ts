@@ -2,11 +2,11 @@ import type { Cluster } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
   createRuns,
-  outcomeOfRun,
   isSameJson,
   type LedgerEntry,
   machineToken,
   milliseconds,
+  outcomeOfRun,
   powerRecord,
   type RuntimeContext,
   recordChanges,

@@ -108,7 +108,8 @@ async function afterBlackout(off: readonly string[]) {
   const site = await startSite({ names, before: stayOff });
   for (const box of site.world.machines()) if (!off.includes(box.name)) box.host.whenMainsReturn = "on";
   const boxes = ["w-2", "w-3"].map((name) => site.world.machine(name));
-  for (const box of boxes) Object.assign(box, { pods: [{ name: `db-${box.name}`, owner: "StatefulSet/db", risk: "gpu" }], volumes: [box.name] });
+  for (const box of boxes)
+    Object.assign(box, { pods: [{ name: `db-${box.name}`, owner: "StatefulSet/db", risk: "gpu" }], volumes: [box.name] });
   await cutPower(site);
   return { site, boxes };
 }
@@ -223,4 +224,22 @@ test("a site keeps a chat command of its own that is named cold-start", () => {
   const command = { name: "cold-start", takes: "", does: "Start the lab", args: [] };
   expect(triggerMistake({ acts: [], on: { type: "cold-start", command } }, [])).toBeUndefined();
   expect(menuItems([command], 100).filter(({ name }) => name === "cold-start")).toEqual([command]);
+});
+
+test("a machine that starts by itself and hangs while the battery recharges is reported, and recovered afterwards", async () => {
+  const ups = { rack: { server: "192.0.2.200", off: [{ pools: ["general"], after: "1m" }] } };
+  const site = await startSite({ names: ["cp-1", "w-1"], worker: { pool: "general" }, ofSite: { ups } });
+  site.ups.set("OB DISCHRG", { charge: 45, runtimeMs: 12 * minutes });
+  await site.pass(4);
+  expect(site.box.power()).toBe("off");
+  site.ups.set("OL CHRG", { charge: 15, runtimeMs: 4 * minutes });
+  site.box.press("on");
+  await site.pass(4);
+  site.box.hang();
+  await site.pass(10);
+  expect(await problemsOf(site)).toContainEqual(expect.objectContaining({ machines: ["w-1"], down: true }));
+  expect(site.box.writes.map(({ verb }) => verb)).not.toContain("force-off");
+  site.ups.set("OL CHRG", { charge: 60, runtimeMs: 15 * minutes });
+  await site.pass(5);
+  expect([await problemsOf(site), notReady(site), marksOf(site.box)]).toEqual([[], [], unmarked]);
 });
