@@ -49,6 +49,11 @@ export interface HitOptions {
   readonly skewMs?: number;
   /** Uses only the points for which this returns true; default all. */
   readonly at?: (point: Point) => boolean;
+  /**
+   * Skips a crash just before a call if the crash just after the previous call is tested and no time has passed between them, because both
+   * leave the same state. It has no effect with `stop`, where the worker goes on from the point. Default false.
+   */
+  readonly skipRepeats?: boolean;
 }
 
 /**
@@ -66,15 +71,27 @@ export async function crashEverywhere<World>(
   options: HitOptions = {},
 ): Promise<History<World>[]> {
   const points: Point[] = [];
-  const whole = await runHistory(spec, scenario, undefined, options, (point) => points.push(point));
+  const times: number[] = [];
+  const whole = await runHistory(spec, scenario, undefined, options, (point, time) => {
+    points.push(point);
+    times.push(time);
+  });
   const histories = [whole];
   checked(check, whole);
-  for (const point of points.filter(options.at ?? (() => true))) {
+  const chosen = points.filter(options.at ?? (() => true));
+  for (const point of options.skipRepeats && options.how !== "stop" ? withoutRepeats(chosen, times) : chosen) {
     const history = await runHistory(spec, scenario, point, options, () => undefined);
     checked(check, history);
     histories.push(history);
   }
   return histories;
+}
+
+/** @param times when each point was reached, by its index */
+function withoutRepeats(points: readonly Point[], times: readonly number[]): Point[] {
+  const afterCalls = new Set(points.filter(({ label }) => label.startsWith("after ")).map(({ index }) => index));
+  const repeats = ({ index }: Point): boolean => !afterCalls.has(index) && afterCalls.has(index - 1) && times[index] === times[index - 1];
+  return points.filter((point) => !repeats(point));
 }
 
 function checked<World>(check: (history: History<World>) => void, history: History<World>): void {
@@ -91,7 +108,7 @@ async function runHistory<World>(
   scenario: Scenario<World>,
   hit: Point | undefined,
   options: HitOptions,
-  seen: (point: Point) => void,
+  seen: (point: Point, time: number) => void,
 ): Promise<History<World>> {
   const time = scenario.time?.() ?? createFakeTime({ turns: 0 });
   const root = time.clock();
@@ -108,7 +125,7 @@ async function runHistory<World>(
       clock,
       onPoint(point, self) {
         if (!first) return;
-        if (!hit) seen(point);
+        if (!hit) seen(point, root.mono());
         else if (hit.index === point.index) options.how === "stop" ? self.stop() : self.kill();
       },
     });

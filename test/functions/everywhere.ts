@@ -109,7 +109,7 @@ async function everywhere(
       ...(meanwhile && { meanwhile }),
     },
     () => undefined,
-    { how, at: from ? startingAt(from, notTheSameLookAgain(looks, /waiting/)) : notTheSameLookAgain(looks) },
+    { how, skipRepeats: true, at: from ? startingAt(from, notTheSameLookAgain(looks, /waiting/)) : notTheSameLookAgain(looks) },
   );
 }
 

@@ -49,14 +49,10 @@ export const losing = (world: FakeWorld): void => {
   }
 };
 
-/** Crashes the worker at every point, and checks the machines. */
-export function tellInstalled(
-  story: Story,
-  what: string,
-  how: "crash" | "stop",
-  faults: (world: FakeWorld) => void = () => undefined,
-): void {
-  test(`${story.spec.id}, ${what}, worker ${how === "crash" ? "killed" : "stopped"} at every point: done once, and everything left behind is reported`, async () => {
+/** Crashes the worker at every point, and checks the machines. With `faults`, most steps that only read are skipped, as in a long run. */
+export function tellInstalled(story: Story, what: string, how: "crash" | "stop", faults?: (world: FakeWorld) => void): void {
+  const where = faults || story.long ? "wherever it acts" : "at every point";
+  test(`${story.spec.id}, ${what}, worker ${how === "crash" ? "killed" : "stopped"} ${where}: done once, and everything left behind is reported`, async () => {
     const histories = await everywhere(story, how, faults);
     expect([histories[0]?.status, histories[0]?.reason]).toEqual(story.ends ?? ["ok", undefined]);
     expect(histories.length).toBeGreaterThan(20);
@@ -89,7 +85,7 @@ async function everywhere(
       meanwhile: agreeing,
     },
     () => undefined,
-    { how, at: notTheSameLookAgain(story.long ? 1 : 2, faults || story.long ? acted : undefined) },
+    { how, skipRepeats: true, at: notTheSameLookAgain(story.long ? 1 : 2, faults || story.long ? acted : undefined) },
   );
 }
 
