@@ -13,7 +13,7 @@ function raise({ etcd }, alarm) {
 test.each([1, 2, 3])("%i healthy members raise nothing, and the reading stays current", async (planes) => {
   const site = await startSite({ planes });
   await site.pass(20);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
   expect((await lastEtcdReading(site.runtime))?.statuses).toHaveLength(planes);
   const later = { ...site.runtime, clock: { now: () => site.clock.now() + 10 * 60_000 } };
   expect(await lastEtcdReading(later)).toBeUndefined();
@@ -28,9 +28,9 @@ test.each([
   site.box("cp-01").system.faults.badComponents = { "kube-scheduler:v1.36.3": "leaderelection lost" };
   for (const minutes of [3, 20]) {
     await site.pass(minutes);
-    expect(await site.entries()).toMatchObject([{ id: `etcd/${alarm}`, severity: "urgent", what: expect.stringMatching(what) }]);
+    expect(await site.entriesWithoutNews()).toMatchObject([{ id: `etcd/${alarm}`, severity: "urgent", what: expect.stringMatching(what) }]);
   }
-  const [{ commands, why }] = await site.entries();
+  const [{ commands, why }] = await site.entriesWithoutNews();
   expect(why).toContain("cp-02");
   expect(commands.at(-2)).toContain(step);
   expect(commands.at(-1)).toContain("etcd alarm disarm");
@@ -39,7 +39,7 @@ test.each([
   site.box("cp-01").system.faults.badComponents = {};
   for (const member of site.etcd.members) member.errors = [];
   await site.pass(4);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
 test("a failed reading is unknown, and ends no alarm, even across a restart", async () => {
@@ -49,7 +49,7 @@ test("a failed reading is unknown, and ends no alarm, even across a restart", as
   site.box("cp-01").system.faults.silent = true;
   await site.restart();
   await site.pass(8);
-  expect(await site.entries()).toMatchObject([
+  expect(await site.entriesWithoutNews()).toMatchObject([
     { id: "etcd/no-space", why: expect.stringContaining("cannot be read now") },
     { id: "etcd-unread", machines: ["cp-01"], why: expect.stringContaining("no answer") },
   ]);
@@ -59,7 +59,7 @@ test("one unhealthy member has only its diagnosis", async () => {
   const site = await startSite();
   site.etcd.members[1].errors = ["disk is slow"];
   await site.pass(15);
-  expect(await site.entries()).toMatchObject([{ id: "sick/etcd-unhealthy", machines: ["cp-02"] }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ id: "sick/etcd-unhealthy", machines: ["cp-02"] }]);
 });
 
 test("without Talos, an unhealthy member is found through etcd itself", async () => {
@@ -67,7 +67,7 @@ test("without Talos, an unhealthy member is found through etcd itself", async ()
   const site = await startSite({ change });
   site.etcd.members[1].errors = ["disk is slow"];
   await site.pass(8);
-  expect(await site.entries()).toMatchObject([{ id: "etcd-member/cp-02", commands: ["etcdctl endpoint status --cluster"] }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ id: "etcd-member/cp-02", commands: ["etcdctl endpoint status --cluster"] }]);
 });
 
 test.each([
@@ -78,7 +78,7 @@ test.each([
   for (const member of site.etcd.members.slice(1)) member.lost = true;
   await site.pass(15);
   const why = "etcd has no leader on cp-01, and does not answer on cp-02, cp-03";
-  expect(await site.entries()).toMatchObject([{ id, severity: "urgent", why }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ id, severity: "urgent", why }]);
 });
 
 test("the member of a retired control plane is listed until it is removed", async () => {
@@ -88,10 +88,10 @@ test("the member of a retired control plane is listed until it is removed", asyn
   await site.say("node-retired", { machine: "cp-01" });
   await site.pass(14);
   const commands = ["talosctl -n cp-02 etcd members", `talosctl -n cp-02 etcd remove-member ${member.id}`, "lightsout power on cp-01"];
-  expect(await site.entries()).toMatchObject([{ machines: ["cp-01"], commands, hands: expect.stringContaining("add a third") }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ machines: ["cp-01"], commands, hands: expect.stringContaining("add a third") }]);
   site.etcd.remove(member, "remove");
   await site.pass(3);
-  expect((await site.entries()).filter(({ kind }) => kind === "etcd-leftover")).toEqual([]);
+  expect((await site.entriesWithoutNews()).filter(({ kind }) => kind === "etcd-leftover")).toEqual([]);
 });
 
 test.each([
@@ -102,7 +102,7 @@ test.each([
   const site = await startSite();
   site.etcd.members.unshift({ id: "00000000000000aa", lost: true, errors: [], ...member });
   await site.pass(14);
-  expect(await site.entries()).toMatchObject([
+  expect(await site.entriesWithoutNews()).toMatchObject([
     { commands: ["talosctl -n cp-01 etcd members", "talosctl -n cp-01 etcd remove-member 00000000000000aa"] },
   ]);
 });
@@ -112,7 +112,7 @@ test("a held control plane raises nothing while it is away", async () => {
   await site.say("hold-requested", { scope: "machine", name: "cp-02", reason: "new fans" });
   site.box("cp-02").system.faults.silent = true;
   await site.pass(20);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
 function factsOf(leaders, others = []) {

@@ -291,7 +291,9 @@ describe("with guards.quorumLoss: power-cycle", () => {
     site.box("cp-01").hang();
     await site.pass(10);
     expect(site.box("cp-01").did.off).toBe(0);
-    expect(await site.entries()).toContainEqual(expect.objectContaining({ id: "cluster", why: expect.stringContaining("battery") }));
+    expect(await site.entriesWithoutNews()).toContainEqual(
+      expect.objectContaining({ id: "cluster", why: expect.stringContaining("battery") }),
+    );
     device.set("OL");
     await site.pass(10);
     expect(site.box("cp-01").did).toMatchObject({ off: 1, on: 1 });

@@ -12,7 +12,7 @@ export async function startSite({ planes = 3, change = (ports) => ports, adapt =
     ...rig,
     box: rig.world.machine,
     etcd: rig.world.etcd,
-    entries: async () => (await rig.runtime.attention.all()).filter(({ severity }) => severity !== "news"),
+    entriesWithoutNews: async () => (await rig.entries()).filter(({ severity }) => severity !== "news"),
   };
 }
 

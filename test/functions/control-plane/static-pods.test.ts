@@ -30,7 +30,9 @@ test.each(["kube-apiserver", "kube-controller-manager", "kube-scheduler"])(
     await site.restart();
     await site.pass(1);
     const commands = [`talosctl -n cp-01 logs -k kube-system/${component}-cp-01:${component}`, rollback(component)];
-    expect(await site.entries()).toMatchObject([{ id: `static-pod/${component}`, why: expect.stringContaining("gate: Old"), commands }]);
+    expect(await site.entriesWithoutNews()).toMatchObject([
+      { id: `static-pod/${component}`, why: expect.stringContaining("gate: Old"), commands },
+    ]);
 
     // A second attempt must not go on to the next control plane.
     const second = await request(site);
@@ -40,16 +42,16 @@ test.each(["kube-apiserver", "kube-controller-manager", "kube-scheduler"])(
     const { system } = site.box("cp-01");
     system.configuration = system.configuration.replace(`${component}: v1.37.0`, `${component}: v1.36.3`);
     await site.pass(5);
-    expect(await site.entries()).toEqual([]);
+    expect(await site.entriesWithoutNews()).toEqual([]);
     expect(await site.ended(await upgrade(site))).toBe("ok");
     await site.pass(7);
-    expect(await site.entries()).toEqual([]);
+    expect(await site.entriesWithoutNews()).toEqual([]);
   },
 );
 
 test("the dead component is listed in place of the stopped upgrade", async () => {
   const site = await startSite({ functions, adapt: (controller) => controller });
-  const kinds = async () => (await site.entries()).map(({ kind }) => kind).filter((kind) => kind !== "drift");
+  const kinds = async () => (await site.entriesWithoutNews()).map(({ kind }) => kind).filter((kind) => kind !== "drift");
   await site.ended(await upgrade(site, "kube-apiserver"));
   await site.pass(3);
   expect(await kinds()).toEqual(["kubernetes-upgrade"]);
@@ -73,7 +75,7 @@ test("the only API server is explained through Talos, in place of the silent API
   expect(await lastOf(site, run)).toContain(rollback("kube-apiserver"));
   await site.pass(6);
   const commands = expect.arrayContaining([rollback("kube-apiserver")]);
-  expect(await site.entries()).toMatchObject([{ kind: "api-server", severity: "urgent", commands }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "api-server", severity: "urgent", commands }]);
 });
 
 test("a scheduler that keeps crashing everywhere is one urgent entry, although it is ready now and then", async () => {
@@ -82,7 +84,7 @@ test("a scheduler that keeps crashing everywhere is one urgent entry, although i
     for (const { system } of site.world.machines()) system.faults.badComponents = minute % 2 ? {} : { "kube-scheduler:v1.36.3": "" };
     await site.pass(1);
   }
-  expect(await site.entries()).toMatchObject([
+  expect(await site.entriesWithoutNews()).toMatchObject([
     { severity: "urgent", machines: ["cp-01", "cp-02", "cp-03"], why: "CrashLoopBackOff", commands: [expect.stringContaining("logs -k")] },
   ]);
   expect(site.box("cp-01").did).toEqual(untouched);
@@ -95,7 +97,7 @@ test("pods that nobody can read are unknown", async () => {
     throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation: "list system pods", effect: "none" }, "timeout");
   };
   await site.pass(8);
-  expect(await site.entries()).toContainEqual(expect.objectContaining({ id: "static-pods-unread", machines: ["cp-01"] }));
+  expect(await site.entriesWithoutNews()).toContainEqual(expect.objectContaining({ id: "static-pods-unread", machines: ["cp-01"] }));
 });
 
 test.each([

@@ -106,13 +106,13 @@ test("a flash that Lightsout started blocks until its run finishes it, although 
 });
 
 test("a BMC that goes silent in a flash is reported, and revived only with the name of the flash", async () => {
-  const { box, entries, pass, rig } = await startSite({ outlets: 1 });
+  const { box, machineEntries, pass, rig } = await startSite({ outlets: 1 });
   box.node.unschedulable = true;
   box.bmc.activity = flashing;
   await pass(3);
   Object.assign(box.bmc, { silent: true, activity: idle });
   await pass(20);
-  expect(await entries()).toMatchObject([{ kind: "firmware", why: expect.stringContaining(name) }]);
+  expect(await machineEntries()).toMatchObject([{ kind: "firmware", why: expect.stringContaining(name) }]);
   const revive = async (more: object) => {
     const run = await rig.say("revive-requested", { machine, ...more });
     await rig.answer(run, true);
@@ -121,7 +121,7 @@ test("a BMC that goes silent in a flash is reported, and revived only with the n
   expect([await revive({}), box.did.off]).toEqual(["refused", 0]);
   expect([await revive({ interruptFlash: name }), box.did.off]).toEqual(["ok", 1]);
   await pass(5);
-  expect(await entries()).toEqual([]);
+  expect(await machineEntries()).toEqual([]);
 });
 
 test("a flash that a person has interrupted is forgotten", async () => {
@@ -133,16 +133,16 @@ test("a flash that a person has interrupted is forgotten", async () => {
 });
 
 test("a flash that lasts an hour is reported until it ends", async () => {
-  const { box, entries, pass, rig } = await startSite();
+  const { box, machineEntries, pass, rig } = await startSite();
   box.bmc.activity = flashing;
   await rig.ports.power.of(machine).activity();
   await pass(50);
-  expect(await entries()).toEqual([]);
+  expect(await machineEntries()).toEqual([]);
   await pass(15);
-  expect(await entries()).toMatchObject([{ kind: "firmware" }]);
+  expect(await machineEntries()).toMatchObject([{ kind: "firmware" }]);
   box.bmc.activity = idle;
   await pass(5);
-  expect(await entries()).toEqual([]);
+  expect(await machineEntries()).toEqual([]);
 });
 
 test("a staged update does not block a recovery, whose boot is protected and gets the time that it needs", async () => {
@@ -160,13 +160,13 @@ test("a staged update does not block a recovery, whose boot is protected and get
 });
 
 test("a boot that applies an update and never ends is reported, and is not cut again", async () => {
-  const { box, entries, pass, runs } = await startSite();
+  const { box, machineEntries, pass, runs } = await startSite();
   box.bmc.activity = staged;
   box.host.neverBoots = true;
   box.hang();
   await pass(45);
   expect([(await runs()).at(-1)?.outcome?.code, box.did.off]).toEqual(["not-booted", 1]);
-  expect(await entries()).toMatchObject([{ kind: "quarantine" }]);
+  expect(await machineEntries()).toMatchObject([{ kind: "quarantine" }]);
 });
 
 test("the boot is also protected if someone else has started it", async () => {

@@ -17,17 +17,17 @@ test("machines whose repairs wait for a storm stay urgent, and the advice is abo
 });
 
 test("a lost machine whose BMC is silent has one entry", async () => {
-  const { box, entries, pass } = await startSite({}, others);
+  const { box, machineEntries, pass } = await startSite({}, others);
   box.hang();
   box.bmc.silent = true;
   await pass(25);
-  expect(await entries()).toMatchObject([{ id: "bmc-lost/w-01" }]);
+  expect(await machineEntries()).toMatchObject([{ id: "bmc-lost/w-01" }]);
 });
 
 test("a lost machine that has only outlets, which are silent, has one entry", async () => {
-  const { box, entries, pass } = await startSite({ withoutBmc: true, outlets: 1 }, others);
+  const { box, machineEntries, pass } = await startSite({ withoutBmc: true, outlets: 1 }, others);
   box.hang();
   for (const outlet of box.outlets) outlet.silent = true;
   await pass(25);
-  expect(await entries()).toMatchObject([{ id: "outlets-lost/w-01" }]);
+  expect(await machineEntries()).toMatchObject([{ id: "outlets-lost/w-01" }]);
 });

@@ -3,11 +3,11 @@ import { machine, minutes, nothing, startSite } from "./site.ts";
 
 describe("by itself", () => {
   test("at report nothing is done, and the entry offers the repair", async () => {
-    const { box, done, entries, pass, runs } = await startSite();
+    const { box, done, machineEntries, pass, runs } = await startSite();
     box.sickness.begin("hung-runtime");
     await pass(12);
     expect([done(), await runs()]).toEqual([nothing, []]);
-    expect((await entries())[0]?.commands[0]).toBe(`lightsout repair ${machine}`);
+    expect((await machineEntries())[0]?.commands[0]).toBe(`lightsout repair ${machine}`);
   });
 
   test.for([
@@ -51,19 +51,19 @@ describe("by itself", () => {
   });
 
   test("the question of a repair is as urgent as its machine's entry was", async () => {
-    const { box, entries, pass } = await startSite({ repair: "reboot" });
+    const { box, machineEntries, pass } = await startSite({ repair: "reboot" });
     box.sickness.begin("hung-runtime");
     await pass(20);
-    expect(await entries()).toMatchObject([{ id: expect.stringMatching(/^question/), severity: "urgent" }]);
+    expect(await machineEntries()).toMatchObject([{ id: expect.stringMatching(/^question/), severity: "urgent" }]);
   });
 
   test("a dead kubelet is restarted, without a cordon", async () => {
-    const { box, done, entries, pass, rests, rig, serves } = await startSite({ repair: "power-cycle" });
+    const { box, done, machineEntries, pass, rests, rig, serves } = await startSite({ repair: "power-cycle" });
     box.sickness.begin("dead-kubelet");
     await rig.until("it is restarted", () => box.system.restarted.length > 0, 10 * minutes);
     await pass(5);
     expect((await rests()).reason).toMatch(/^ok: repaired by a restart of kubelet/);
-    expect([done(), box.did.cordon, serves(), await entries()]).toEqual([{ ...nothing, restarts: ["kubelet"] }, 0, true, []]);
+    expect([done(), box.did.cordon, serves(), await machineEntries()]).toEqual([{ ...nothing, restarts: ["kubelet"] }, 0, true, []]);
   });
 
   test("the failed service of an extension is restarted", async () => {
@@ -133,12 +133,12 @@ describe("by itself", () => {
   });
 
   test("a Node that flaps is rebooted once, and cycled only when it fails again", async () => {
-    const { box, done, entries, pass, rests, rig } = await startSite({ repair: "power-cycle" });
+    const { box, done, machineEntries, pass, rests, rig } = await startSite({ repair: "power-cycle" });
     box.sickness.begin("flapping");
     expect((await rests()).reason).toMatch(/^ok: repaired by a reboot/);
     await pass(12);
     expect(done()).toEqual({ ...nothing, reboots: 1 });
-    expect((await entries()).flatMap(({ commands }) => commands)).not.toContain(`lightsout repair ${machine}`);
+    expect((await machineEntries()).flatMap(({ commands }) => commands)).not.toContain(`lightsout repair ${machine}`);
     box.sickness.begin("flapping");
     await rig.until("it is cycled", () => box.did.off === 1, 20 * minutes);
     expect(done().reboots).toBe(1);
@@ -157,18 +157,18 @@ describe("by itself", () => {
   });
 
   test.each(["dead-disk", "full-disk"] as const)("a %s goes to a person, and nothing is restarted", async (kind) => {
-    const { box, done, entries, pass, runs } = await startSite({ repair: "power-cycle" });
+    const { box, done, machineEntries, pass, runs } = await startSite({ repair: "power-cycle" });
     box.sickness.begin(kind);
     await pass(15);
-    expect([done(), await runs(), (await entries())[0]?.hands]).toEqual([nothing, [], expect.stringMatching(/Replace|Free space/)]);
+    expect([done(), await runs(), (await machineEntries())[0]?.hands]).toEqual([nothing, [], expect.stringMatching(/Replace|Free space/)]);
   });
 
   test("when the levels are used up, none is tried again, and the entry says what was tried and offers no restart", async () => {
-    const { box, done, entries, order, pass, rig } = await startSite({ repair: "power-cycle" });
+    const { box, done, machineEntries, order, pass, rig } = await startSite({ repair: "power-cycle" });
     box.sickness.begin("dead-kubelet", { curedBy: "hands" });
     await pass(60);
     expect(done()).toEqual({ restarts: ["kubelet"], reboots: 0, off: 1, taints: 1 });
-    const all = await entries();
+    const all = await machineEntries();
     expect(all.map(({ hands }) => hands)).toEqual([
       "A restart of kubelet and a power cycle did not help. Read the log of its kubelet. To release its pods and leave it off: lightsout power off w-01 --fence",
     ]);
@@ -176,7 +176,7 @@ describe("by itself", () => {
     expect(await rig.ended(await order())).toBe("refused");
     box.sickness.mend();
     await pass(5);
-    expect([done().off, box.node.unschedulable, box.node.taintedAt, await entries()]).toEqual([1, false, undefined, []]);
+    expect([done().off, box.node.unschedulable, box.node.taintedAt, await machineEntries()]).toEqual([1, false, undefined, []]);
   });
 
   test("the last level is not said to have failed while its run waits for the result", async () => {
@@ -194,10 +194,10 @@ describe("by itself", () => {
   });
 
   test("a restart that was tried is not offered again while the next level waits for a yes", async () => {
-    const { box, done, entries, pass } = await startSite({ repair: "reboot" });
+    const { box, done, machineEntries, pass } = await startSite({ repair: "reboot" });
     box.sickness.begin("dead-kubelet", { curedBy: "hands" });
     await pass(30);
-    const offered = (await entries()).flatMap(({ commands }) => commands).join();
+    const offered = (await machineEntries()).flatMap(({ commands }) => commands).join();
     expect([done().restarts, offered]).toEqual([["kubelet"], expect.stringContaining("lightsout approve")]);
     expect(offered).not.toContain("service kubelet restart");
   });

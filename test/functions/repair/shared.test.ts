@@ -39,11 +39,11 @@ test("a machine that stays silent after the reboot of its repair is recovered, w
 });
 
 test("a machine that does not start after its cut is quarantined", async () => {
-  const { box, done, entries, pass } = await startSite({ repair: "power-cycle" });
+  const { box, done, machineEntries, pass } = await startSite({ repair: "power-cycle" });
   box.host.neverBoots = true;
   box.sickness.begin("hung-runtime");
   await pass(40);
-  expect([done().off, (await entries()).map(({ id }) => id)]).toEqual([1, [`quarantine/${machine}`]]);
+  expect([done().off, (await machineEntries()).map(({ id }) => id)]).toEqual([1, [`quarantine/${machine}`]]);
 });
 
 test("repairs and recoveries use one budget", async () => {
@@ -61,12 +61,12 @@ test("repairs and recoveries use one budget", async () => {
 });
 
 test("many machines that are sick for one cause wait, also ten minutes longer, and a person's order does not", async () => {
-  const { box, done, entries, pass, rig } = await startSite({ repair: "power-cycle" }, ["w-02", "w-03", "w-04"]);
+  const { box, done, machineEntries, pass, rig } = await startSite({ repair: "power-cycle" }, ["w-02", "w-03", "w-04"]);
   const [second, third] = [rig.world.machine("w-02"), rig.world.machine("w-03")];
   for (const one of [box, second, third]) one.sickness.begin("hung-runtime");
   await pass(12);
   expect([box.did.cordon, second.did.cordon, third.did.cordon]).toEqual([0, 0, 0]);
-  expect((await entries()).map(({ id }) => id)).toEqual(["held/sick-storm"]);
+  expect((await machineEntries()).map(({ id }) => id)).toEqual(["held/sick-storm"]);
   expect(await rig.ended(await rig.say("repair-requested", { machine: "w-02" }))).toBe("ok");
   third.sickness.mend();
   await pass(9);

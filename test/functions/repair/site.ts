@@ -33,7 +33,7 @@ export async function startSite(
     /** What was done to the machine: restarts of services, reboots, how often it went off, and taints. */
     done: ({ did, system } = box) => ({ restarts: system.restarted, reboots: did.reboot, off: did.off, taints: did.taint }),
     serves: () => box.isReady() && !box.node.unschedulable && box.node.taintedAt === undefined,
-    entries: async () => (await rig.runtime.attention.all()).filter(({ machines }) => machines.includes(machine)),
+    machineEntries: async () => (await rig.entries()).filter(({ machines }) => machines.includes(machine)),
     order: (data: object = {}) => rig.say("repair-requested", { machine, ...data }),
     /** Waits until the newest run has ended or asks, and returns it. */
     async rests(count = 1) {

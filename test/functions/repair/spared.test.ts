@@ -21,9 +21,9 @@ test("a machine that recovers between its cordon and its power-off keeps its pow
 });
 
 test("no repair starts for the machine that runs Lightsout, and its diagnosis is listed", async () => {
-  const { box, entries, pass, runs } = await startSite({ repair: "power-cycle", carriesLightsout: true });
+  const { box, machineEntries, pass, runs } = await startSite({ repair: "power-cycle", carriesLightsout: true });
   box.sickness.begin("dead-kubelet");
   await pass(20);
   expect((await runs()).filter((run) => run.function.includes("repair"))).toEqual([]);
-  expect(await entries()).toHaveLength(1);
+  expect(await machineEntries()).toHaveLength(1);
 });

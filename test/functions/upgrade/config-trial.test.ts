@@ -85,7 +85,7 @@ test.each(["v1.9.6", "v1.13.9"])("a second order after a cancelled trial shows t
 test("a cancelled trial is compared again when its time is over", async () => {
   const site = await cancelledTrial();
   await site.pass(9);
-  expect((await site.entries()).map(({ id }) => id)).toContain("drift/configuration");
+  expect((await site.machineEntries()).map(({ id }) => id)).toContain("drift/configuration");
 });
 
 test("a trial whose timer somebody has stopped is drift, and can be stored", async () => {
@@ -104,7 +104,7 @@ test("no trial is sent that cannot be recorded, and you are notified", async () 
   site.declare(["label: a"]);
   await site.apply(one);
   await site.pass(20);
-  expect([site.box.did.apply, JSON.stringify(await site.entries())]).toEqual([0, expect.stringContaining("the disk is full")]);
+  expect([site.box.did.apply, JSON.stringify(await site.machineEntries())]).toEqual([0, expect.stringContaining("the disk is full")]);
 });
 
 test("a kubelet that dies in a cancelled trial is repaired only after the trial", async () => {

@@ -73,7 +73,7 @@ test("a rebuild right after another tool's upgrade installs the running versions
   expect(await site.ended(check)).toBe("ok");
   expect(JSON.stringify((await site.journal(check)).at(-1))).toContain("because of talos.follow");
   await site.pass(30);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
 test.for(["staged", "try"] as const)("a %s change is not saved, and that is listed after two days", async (mode) => {
@@ -82,16 +82,16 @@ test.for(["staged", "try"] as const)("a %s change is not saved, and that is list
   site.change(add("sysctl: 1"), mode);
   await site.pass(30);
   expect(site.copy()).not.toContain("sysctl");
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
   const { latest } = site.saved();
   Object.assign(latest, { confirmedAt: latest.confirmedAt - 2 * 86_400_000 });
   await site.pass(40);
-  expect(await site.entries()).toMatchObject([
+  expect(await site.entriesWithoutNews()).toMatchObject([
     { kind: "stale-copy", machines: ["w-01"], why: expect.stringContaining("staged or on trial") },
   ]);
   site.change(add("sysctl: 2"));
   await site.pass(17);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
 test("the configuration of an unhealthy machine is not saved", async () => {
@@ -111,7 +111,7 @@ test.for([
   Object.assign(site.overrides, overrides);
   await site.pass(45);
   expect(site.saved().latest).toBeUndefined();
-  expect(await site.entries()).toMatchObject([{ kind: "stale-copy", why: expect.stringContaining(why) }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "stale-copy", why: expect.stringContaining(why) }]);
 });
 
 const denied = new DeviceError("LO_TALOS_REFUSED", { target: "w-01", operation: "configuration", effect: "none" }, "not authorized");
@@ -120,7 +120,7 @@ test("a copy that cannot be written is reported", async () => {
   const site = await start();
   site.world.configs.followed.save = () => Promise.reject(new Error("ENOSPC: no space left on device"));
   await site.pass(25);
-  expect(JSON.stringify(await site.entries())).toMatch(/cannot save the configurations of followed machines.*ENOSPC/);
+  expect(JSON.stringify(await site.entriesWithoutNews())).toMatch(/cannot save the configurations of followed machines.*ENOSPC/);
 });
 
 test("a dead machine's question names both copies, and --last-booted installs the older one", async () => {
@@ -183,7 +183,7 @@ test("no Kubernetes upgrade is proposed, because it would reach the followed mac
   for (const name of ["cp-01", "w-01", "w-02"]) site.world.configs.declare(name, { kubernetes: "v1.36.7" });
   await site.restart();
   await site.pass(15);
-  expect(await site.entries()).toMatchObject([{ kind: "drift", machines: ["cp-01", "w-02"] }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "drift", machines: ["cp-01", "w-02"] }]);
 });
 
 describe("without a BMC", () => {

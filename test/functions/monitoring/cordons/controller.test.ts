@@ -12,15 +12,15 @@ test("someone else's cordon stays, and is listed from four hours on, across a re
   await site.pass(1);
   expect((await operatorOf(site).why("w-01")).answer).toMatch(/^Someone else has cordoned .* kubectl uncordon w-01$/);
   await site.pass(229);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
   await site.restart();
   await site.pass(15);
   const commands = ["kubectl uncordon w-01", 'lightsout hold w-01 --reason "cordoned on purpose"'];
-  expect(await site.entries()).toMatchObject([{ kind: "foreign-cordon", machines: ["w-01"], commands }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "foreign-cordon", machines: ["w-01"], commands }]);
   expect(box.did.uncordon).toBe(0);
   await site.say("hold-requested", { scope: "machine", name: "w-01", reason: "cordoned on purpose" });
   await site.pass(2);
-  expect(await site.entries()).toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
 test("short cordons that move through a rack do not add up", async () => {
@@ -28,6 +28,6 @@ test("short cordons that move through a rack do not add up", async () => {
   for (const name of ["w-01", "w-02", "w-01"]) {
     for (const box of site.world.machines()) box.node.unschedulable = box.name === name;
     await site.pass(90);
-    expect(await site.entries()).toEqual([]);
+    expect(await site.entriesWithoutNews()).toEqual([]);
   }
 });

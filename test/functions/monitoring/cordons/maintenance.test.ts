@@ -43,14 +43,14 @@ async function startLost(marks: object) {
 }
 
 test("a drained machine is not cut during a BIOS update that its BMC does not report", async () => {
-  const { box, done, entries, pass } = await startSite();
+  const { box, done, machineEntries, pass } = await startSite();
   box.node.unschedulable = true;
   box.host.bootMs = 10 * minutes;
   box.goDown("firmware");
   await pass(9);
-  expect(await entries()).toEqual([]);
+  expect(await machineEntries()).toEqual([]);
   await pass(10);
-  expect([done(), box.isReady(), box.node.unschedulable, await entries()]).toEqual([nothing, true, true, []]);
+  expect([done(), box.isReady(), box.node.unschedulable, await machineEntries()]).toEqual([nothing, true, true, []]);
 });
 
 test.each([

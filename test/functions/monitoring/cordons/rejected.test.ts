@@ -45,16 +45,16 @@ test("a repair fences a machine whose pods cannot end, although cordon and taint
 });
 
 test("a repair that must drain reports a rejected cordon, and is retried", async () => {
-  const { box, done, entries, pass, rests, rig } = await startSite({ repair: "reboot" });
+  const { box, done, machineEntries, pass, rests, rig } = await startSite({ repair: "reboot" });
   const cordon = reject(rig.ports);
   box.sickness.begin("startup-taint");
   expect(await rests()).toMatchObject({ outcome: { status: "refused" } });
   await pass(3);
-  expect([done(), JSON.stringify(await entries())]).toEqual([nothing, expect.stringContaining(hardCycle)]);
+  expect([done(), JSON.stringify(await machineEntries())]).toEqual([nothing, expect.stringContaining(hardCycle)]);
   cordon.mockRestore();
   expect(await rests(2)).toMatchObject({ outcome: { status: "ok" } });
   await pass(3);
-  expect([done().reboots, await entries()]).toEqual([1, []]);
+  expect([done().reboots, await machineEntries()]).toEqual([1, []]);
 });
 
 test("a rejected cordon neither parks nor quarantines, wherever the instance crashes", async () => {

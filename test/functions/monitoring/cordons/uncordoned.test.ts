@@ -7,7 +7,7 @@ const start = () => startSite({ planes: 0, adapt: only(["recovery", "attention"]
 test("a quarantined Node that someone else uncordons is listed until it is cordoned or released", async () => {
   const site = await start();
   const box = site.box("w-01");
-  const uncordoned = async () => (await site.entries()).filter(({ kind }) => kind === "uncordoned");
+  const uncordoned = async () => (await site.entriesWithoutNews()).filter(({ kind }) => kind === "uncordoned");
   box.system.unbootable = true;
   await site.ended(await site.say("power-cycle", { machine: "w-01" }));
   await site.pass(5);
@@ -38,5 +38,5 @@ test("a quarantine that never had a cordon is not listed as uncordoned", async (
     quarantine: { reason: "wrong serial", run: "r", since: "2026-01-01T00:00:00Z" },
   }));
   await site.pass(5);
-  expect((await site.entries()).map(({ kind }) => kind)).toEqual(["quarantine"]);
+  expect((await site.entriesWithoutNews()).map(({ kind }) => kind)).toEqual(["quarantine"]);
 });

@@ -17,7 +17,7 @@ async function misconfigured(line, name = machine, options = { repair: "power-cy
     ...site,
     box,
     diagnosis: () => rig.ports.diagnoses.of(name),
-    entries: async () =>
+    machineEntries: async () =>
       (await rig.runtime.attention.all()).filter(({ id, machines }) => machines.includes(name) && !id.startsWith("drift")),
     correct() {
       box.system.configuration = good;
@@ -40,11 +40,11 @@ const mistakes = [
 const offersCycle = /lightsout (power cycle|recover|repair)|off and on|power-cycle it|Power-cycle/;
 
 test.for(mistakes)("after a reboot by someone else, %s is diagnosed and never power-cycled", async ([line, name, error]) => {
-  const { box, correct, diagnosis, done, entries, pass, run } = await misconfigured(line, name);
+  const { box, correct, diagnosis, done, machineEntries, pass, run } = await misconfigured(line, name);
   box.goDown("firmware");
   await pass(10);
   expect(await diagnosis()).toMatchObject({ code: "configuration-failed", lasting: true });
-  expect(await entries()).toMatchObject([
+  expect(await machineEntries()).toMatchObject([
     { why: expect.stringContaining(error), commands: expect.arrayContaining([`lightsout config apply ${name}`]) },
   ]);
   for (const order of [{}, { level: "power-cycle" }])
@@ -53,7 +53,7 @@ test.for(mistakes)("after a reboot by someone else, %s is diagnosed and never po
   box.host.bootMs = 6 * minutes;
   for (let minute = 0; minute < 150; minute += 2) {
     await pass(2);
-    expect(JSON.stringify(await entries()), `minute ${minute}`).not.toMatch(offersCycle);
+    expect(JSON.stringify(await machineEntries()), `minute ${minute}`).not.toMatch(offersCycle);
   }
   expect(done(box)).toEqual(nothing);
   await pass(10);
@@ -68,11 +68,11 @@ test.for(mistakes)("after a reboot by someone else, %s is diagnosed and never po
 test.for(mistakes)(
   "a power cycle into %s fails with Talos's error, and check returns the corrected machine",
   async ([line, name, error]) => {
-    const { box, correct, entries, pass, run } = await misconfigured(line, name);
+    const { box, correct, machineEntries, pass, run } = await misconfigured(line, name);
     expect(await run("power-cycle")).toMatchObject({ status: "failed", code: "check-failed", reason: expect.stringContaining(error) });
     await pass(5);
-    expect(JSON.stringify(await entries())).toContain(`lightsout config apply ${name}`);
-    expect(JSON.stringify(await entries())).not.toMatch(offersCycle);
+    expect(JSON.stringify(await machineEntries())).toContain(`lightsout config apply ${name}`);
+    expect(JSON.stringify(await machineEntries())).not.toMatch(offersCycle);
     expect((await run("check-requested")).status).not.toBe("ok");
     expect([box.node.unschedulable, box.did.off]).toEqual([true, 1]);
     correct();
@@ -80,7 +80,7 @@ test.for(mistakes)(
     await pass(3);
     expect((await run("check-requested")).status).toBe("ok");
     await pass(5);
-    expect([box.node.unschedulable, await entries()]).toEqual([false, []]);
+    expect([box.node.unschedulable, await machineEntries()]).toEqual([false, []]);
   },
 );
 
@@ -119,16 +119,16 @@ test("a control plane waits for a quorum for longer than a boot may take", async
 });
 
 test("an etcd member that fails without a reboot is listed as urgent, and repair sees it at once", async () => {
-  const { entries, pass, rig, runs } = await misconfigured("", "cp-1");
+  const { machineEntries, pass, rig, runs } = await misconfigured("", "cp-1");
   rig.world.etcd.of("cp-1").errors = ["alarm:CORRUPT"];
   const run = await rig.say("repair-requested", { machine: "cp-1" });
   await rig.answer(run, false);
   expect((await rig.journal(run)).find(({ is }) => is === "asked").ask).toContain("alarm:CORRUPT");
   await pass(10);
-  expect(await entries()).toMatchObject([{ severity: "urgent", what: "cp-1 is unhealthy: the etcd member is not healthy" }]);
+  expect(await machineEntries()).toMatchObject([{ severity: "urgent", what: "cp-1 is unhealthy: the etcd member is not healthy" }]);
   rig.world.etcd.of("cp-1").errors = [];
   await pass(5);
-  expect([await entries(), (await runs("cp-1")).length]).toEqual([[], 1]);
+  expect([await machineEntries(), (await runs("cp-1")).length]).toEqual([[], 1]);
 });
 
 test("short faults of etcd do not make a Node flap", async () => {
@@ -167,11 +167,11 @@ test("Talos is found at the new address of a machine", async () => {
 });
 
 test("a boot whose errors cannot be read is listed, and not repaired on a guess", async () => {
-  const { box, done, entries, pass, rig } = await misconfigured(file);
+  const { box, done, machineEntries, pass, rig } = await misconfigured(file);
   replaceCalls(rig, { bootErrors: failing("LO_TALOS_TIMEOUT") });
   box.goDown("firmware");
   await pass(25);
-  expect(JSON.stringify(await entries())).toContain("Talos is still booting");
+  expect(JSON.stringify(await machineEntries())).toContain("Talos is still booting");
   expect(done()).toEqual(nothing);
 });
 
@@ -185,11 +185,11 @@ test("a boot error with another cause is quoted, and may be repaired", async () 
 });
 
 test("a boot that waits for another service under a Ready Node is listed, and not restarted", async () => {
-  const { box, done, entries, pass, rig } = await misconfigured(extension);
+  const { box, done, machineEntries, pass, rig } = await misconfigured(extension);
   replaceCalls(rig, { services: async () => [{ name: "ext-a", state: "Waiting", message: 'Waiting for file "/run/a" to exist' }] });
   box.goDown("kexec");
   await pass(15);
-  expect(await entries()).toMatchObject([{ id: "sick/talos-waits/services", why: expect.stringContaining("/run/a") }]);
+  expect(await machineEntries()).toMatchObject([{ id: "sick/talos-waits/services", why: expect.stringContaining("/run/a") }]);
   expect(done()).toEqual(nothing);
 });
 
@@ -249,13 +249,13 @@ test("a repair that is requested right after the kubelet has stopped does not ca
 });
 
 test.for(mistakes)("the advised config apply returns a machine that is quarantined with %s", async ([line, name]) => {
-  const { box, entries, pass, rig, run } = await misconfigured(line, name);
+  const { box, machineEntries, pass, rig, run } = await misconfigured(line, name);
   await run("power-cycle");
   const rollout = await rig.say("config-rollout-requested", { machines: [name] });
   await rig.answer(rollout, true);
   expect(await rig.ended(rollout)).toBe("ok");
   await pass(5);
-  expect([box.isReady(), box.node.unschedulable, await entries()]).toEqual([true, false, []]);
+  expect([box.isReady(), box.node.unschedulable, await machineEntries()]).toEqual([true, false, []]);
 });
 
 test("the diagnosis of an unfinished boot is gone as soon as a run has verified the machine", async () => {

@@ -48,13 +48,13 @@ test("os:operator notices that someone else has rebooted such a machine", async 
 });
 
 test("with os:reader a reboot is refused before the cordon", async () => {
-  const { box, entries, pass, rests, rig } = await startSite({ repair: "reboot" });
+  const { box, machineEntries, pass, rests, rig } = await startSite({ repair: "reboot" });
   useRole(rig.world, "os:reader");
   box.sickness.begin("startup-taint");
   expect((await rests()).reason).toContain("needs the Talos role os:operator, and the talosconfig has os:reader");
   await pass(30);
   expect(box.did.cordon).toBe(0);
-  expect(await entries()).not.toEqual([]);
+  expect(await machineEntries()).not.toEqual([]);
 });
 
 tellEverywhere(
