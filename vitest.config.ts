@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { MixedSequencer } from "./test/runner/sequencer.ts";
+import { MixedSequencer, ShuffledSequencer } from "./test/runner/sequencer.ts";
 
 export default defineConfig({
   test: {
@@ -15,7 +15,7 @@ export default defineConfig({
     env: { TZ: "UTC" },
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.
     maxWorkers: 4,
-    sequence: { sequencer: MixedSequencer },
+    sequence: { sequencer: process.env.TEST_SHUFFLE_SEED ? ShuffledSequencer : MixedSequencer },
     // Node loads the files itself, as it does outside of tests. Files share their process, so Lightsout is loaded and optimised only once.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     isolate: false,

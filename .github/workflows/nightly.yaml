@@ -25,6 +25,8 @@ jobs:
           - { name: chaos, command: npm run chaos -- --rounds 1000, nats: true }
           - { name: soak (embedded), command: npm run soak -- --minutes 60 --store embedded }
           - { name: soak (NATS), command: npm run soak -- --minutes 60 --store nats, nats: true }
+          # To repeat this run, put its seed after --shuffle.
+          - { name: shuffled tests, command: npm test -- --fast --shuffle }
     steps:
       - uses: actions/checkout@v5
         with:

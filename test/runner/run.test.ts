@@ -111,6 +111,19 @@ test("tests and their programs get neither the caller's colours nor its umask", 
   expect(read("seen")).toBe("0022\n");
 });
 
+test("--shuffle prints a seed that repeats the order, also for fewer files", async () => {
+  const { read, run, write } = createCheckout(Object.fromEntries([..."abcdef"].map((name) => [name, passes(name)])));
+  const ran = async (...args) => {
+    write("ran", "");
+    return { ...(await run(...args)), order: read("ran") };
+  };
+  const first = await ran("--shuffle");
+  const [, seed] = /--shuffle (\d+)/.exec(first.output);
+  const again = await ran(...[..."abcde"].map((name) => `${name}.test`), "--shuffle", seed);
+  expect(again).toMatchObject({ status: 0, order: first.order.replace("f ", "") });
+  expect((await ran("--shuffle", "0")).order).toBe("d a f b c e ");
+});
+
 test("a file that cannot be loaded fails the run", async () => {
   const { run } = createCheckout({ broken: 'throw new Error("broken");' });
   expect(await run("broken")).toMatchObject({ status: 1, last: "0 passed, 1 failed, 0 skipped" });
@@ -120,6 +133,7 @@ test.each([
   [["--al"], "Did you mean --all?"],
   [["--fast", "--slow"], "cannot be used with"],
   [["one", "typo"], 'has "typo" in its path'],
+  [["--shuffle", "one"], 'the seed "one" is not a whole number'],
   [["--slow"], "--slow selects no test file"],
 ])("refuses %j", async (args, why) => {
   const { output, status } = await createCheckout({ one: passes("one") }).run(...args);

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { loadSeconds, readTimes } from "./times.ts";
@@ -33,5 +34,14 @@ export class MixedSequencer extends BaseSequencer {
     return [...spread(waiting, 0.9), ...spread(computing, 1)]
       .toSorted((one, other) => one.place - other.place)
       .map(({ specification }) => specification);
+  }
+}
+
+/** Orders files by a hash of the seed and their path. A subset of the files keeps its order, so a failure can be narrowed down. */
+export class ShuffledSequencer extends BaseSequencer {
+  override async sort(given: TestSpecification[]): Promise<TestSpecification[]> {
+    const placeOf = ({ moduleId }: TestSpecification): string =>
+      hash("sha256", `${process.env.TEST_SHUFFLE_SEED} ${relative(this.ctx.config.root, moduleId)}`);
+    return given.toSorted((one, other) => (placeOf(one) < placeOf(other) ? -1 : 1));
   }
 }
