@@ -46,9 +46,7 @@ test.each([
 test("the nightly workflow draws fresh seeds for the simulator, fuzz, real-time, chaos and soak tests, with CI's nats-server", () => {
   const commands = commandsOf(nightly.jobs.seeds);
   expect(nightly.on.schedule).toHaveLength(1);
-  expect(new Set(commands.join(" ").match(/(?<=npm run )\S+/g))).toEqual(
-    new Set(["simulate", "fuzz", "test:real-time", "chaos", "soak"]),
-  );
+  expect(new Set(commands.join(" ").match(/(?<=npm run )\S+/g))).toEqual(new Set(["simulate", "fuzz", "test:real-time", "chaos", "soak"]));
   expect(commands).toContain("npm test -- --fast --shuffle");
   expect(commands.join(" ")).not.toContain("--seed ");
   const [, version] = /nats-server\/v2 (v[\d.]+)/.exec(read(".ci/run"));

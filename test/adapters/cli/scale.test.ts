@@ -79,9 +79,9 @@ test("plans say what the orders then do, and change nothing", async () => {
   const { cli, site } = await start({ machines: alike(4), scale: { min: 1 } });
   await cli("hold gpu-4 --reason fans");
   expect(await cli("sleep gpu-1 --plan")).toMatch(/would stop.*keeps 1 awake/);
-  expect(await cli("wake gpu-2 --plan")).toMatch(/power-on gpu-2.*would complete/s);
+  expect(await cli("wake gpu-2 --plan --guards")).toMatch(/power-on gpu-2.*would complete/s);
   expect(await cli("wake gpu-4 --plan")).toMatch(/would stop.*fans/);
-  expect(await cli("scale pool workers +2 --plan")).toMatch(/wake gpu-2.*wake gpu-3.*would complete/s);
+  expect(await cli("scale pool workers +2 --plan")).toMatch(/Wake gpu-2.*Wake gpu-3.*would complete/s);
   expect(await cli("scale pool workers 4 --plan")).toMatch(/only 3 of 4 would be awake: gpu-4 .*fans/);
   expect(await cli("scale pool workers -1")).toContain("lightsout scale pool workers 0");
   const onAfter = async (line: string, wait: number) => {
@@ -93,7 +93,7 @@ test("plans say what the orders then do, and change nothing", async () => {
   expect(await onAfter("scale pool workers +2 --for 2h", 5)).toEqual(["gpu-1", "gpu-2", "gpu-3"]);
   expect(await cli("capacity")).toMatch(/request:workers@local +met/);
   await onAfter("scale pool workers 0", 1);
-  expect(await cli("sleep gpu-2 --drain --plan")).toMatch(/drain.*would complete/s);
+  expect(await cli("sleep gpu-2 --drain --plan")).toMatch(/Drain.*would complete/s);
   expect(await onAfter("sleep gpu-2", 2)).not.toContain("gpu-2");
   expect(await onAfter("wake gpu-2 --for 2h", 20)).toEqual(["gpu-2"]);
   expect(await cli("capacity")).toContain("stays: local woke it");
@@ -140,11 +140,11 @@ test("capacity counts the watts of a machine that is on after a failed wake", as
 
 test("the plan of maintenance goes on after the wake, and does not print the saved Node", async () => {
   const { cli, site } = await start({ machines: alike(2), scale: { min: 1 } });
-  expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: yes");
-  expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: yes.*wake: power on.*\(now: off\).*drain.*would complete/s);
+  expect(await cli("wake gpu-2 --plan --guards")).toContain("Check that the machine is asleep: yes");
+  expect(await cli("drill gpu-2 --plan --guards")).toMatch(/is asleep: yes.*Power on \(wake\).*\(now: off\).*Drain.*would complete/s);
   for (const machine of ["gpu-1", "gpu-2"])
     expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(
-      /^(?!.*undefined).*install beside.*would complete/s,
+      /^(?!.*undefined).*Install the new Talos version.*would complete/s,
     );
   expect(site.on()).toEqual(["gpu-1"]);
 });
@@ -205,9 +205,9 @@ test("wake --at says when the machine starts, shows in capacity and why, and is 
 
 test("the plans of timed wakes read as words, and a refusal is a failure also without --wait", async () => {
   const { cli, exitOf } = await start({ machines: alike(2) });
-  expect(await cli("wake gpu-1 --at 22:00 --plan")).toMatch(/work out when it starts: gpu-1 starts at/);
+  expect(await cli("wake gpu-1 --at 22:00 --plan")).toMatch(/Calculate the wake time: gpu-1 starts at/);
   const exits = [await exitOf("wake gpu-1 --cancel"), await exitOf("wake gpu-1 --cancel --json"), await exitOf("wake gpu-1 --at 22:00")];
   expect(exits).toEqual([1, 1, 0]);
-  expect(await cli("wake gpu-1 --cancel --plan")).toMatch(/find its timed wakes: [\d -]*22:00:00\n/);
+  expect(await cli("wake gpu-1 --cancel --plan")).toMatch(/List the timed wakes: [\d -]*22:00:00\n/);
   expect(await exitOf("wake gpu-1 --cancel")).toBe(0);
 });

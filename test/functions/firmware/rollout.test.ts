@@ -61,7 +61,7 @@ test.each(["fails", "loses its version"])("a canary that %s stops the rollout", 
   if (how === "fails") box.firmware.fault = "task-fails";
   const { run } = await plan();
   await rig.answer(run, true);
-  if (how !== "fails") await shows(rig, run, "stays healthy");
+  if (how !== "fails") await shows(rig, run, "Watch the canary");
   box.firmware.bios = "1.0.0";
   expect([await rig.ended(run), rig.world.machine("w-02").did.cordon]).toEqual(["failed", 0]);
 });

@@ -50,7 +50,8 @@ test("a rollout finishes its machine, and waits before the next for longer than 
   rig.world.policy.quietUntil = (now) => (rig.world.machine("gpu-01").did.cordon > 0 ? quietUntil(now) : undefined);
   const run = await rig.say("rollout-requested", { version: order.version });
   await rig.answer(run, true);
-  await shows(rig, run, `gpu-02 begins ${planned}`);
+  await shows(rig, run, `the quiet hours end ${planned}`);
+  expect((await rig.summary(run))?.step).toContain("gpu-02 begins");
   expect(rig.world.machines().map(({ did }) => did.upgrade)).toEqual([1, 0]);
   expect(await rig.ended(run)).toBe("ok");
 });

@@ -125,5 +125,5 @@ test("a machine that is silent while it restarts shows no error", async () => {
     if (!rig.world.machine("w-1").up()) notes.add((await table(run))?.rows[0].note);
     return (await rig.summary(run))?.status === "finished";
   });
-  expect([...notes]).toEqual(["os-reboot on w-1", "it runs in a new boot"]);
+  expect([...notes]).toEqual(["os-reboot on w-1", "Wait for the machine to boot"]);
 });

@@ -30,7 +30,7 @@ import { startRig } from "../rig.ts";
 
 /** Its data also fits most built-in events, so only the owner tells them apart. */
 const namesakeOf = (type: string) =>
-  defineEvent(type, { origin: "external", schema: z.looseObject({ machine: z.string() }), key: (data) => data.machine });
+  defineEvent(type, { origin: "external", schema: z.looseObject({ machine: z.string() }), key: (data) => data.run ?? data.machine });
 const listening = (id: string, on: EventDefinition<string, { machine: string }>) =>
   defineFunction({ id, on, uses: [], timeout: "1m" }, async () => id);
 
@@ -67,7 +67,7 @@ test("a site may take every built-in name, and the built-in runbooks go on", asy
   } as const;
   const [run = ""] = (await rig.worker.accept(order)).runs;
   // With the run's id as its key, the built-in event would cancel the run.
-  await rig.say("run-cancel-requested", { machine: run }, { origin: "external" });
+  await rig.say("run-cancel-requested", { machine: "b", run }, { origin: "external" });
   await rig.say("freeze-requested", { machine: "b", reason: "the site's" }, { origin: "external" });
   expect(await rig.ended(run)).toBe("ok");
   const ran = (await rig.worker.runs.all()).map((one) => one.function);

@@ -34,7 +34,7 @@ test("of two control planes with a yes, one goes down, and the other asks again 
   const [first, second] = [await rig.say("power-cycle", { machine: "cp-1" }), await rig.say("power-cycle", { machine: "cp-2" })];
   await shows(rig, second, "Approve only if");
   await rig.answer(first, true);
-  await shows(rig, first, "drain");
+  await shows(rig, first, "Drain");
   await rig.answer(second, true);
   expect(await rig.ended(first)).toBe("ok");
   await shows(rig, second, "Approve only if");

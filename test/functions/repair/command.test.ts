@@ -28,8 +28,8 @@ async function startServed(own = {}) {
 
 test("`lightsout repair` plans without acting, refuses an unknown level, and repairs", async () => {
   const { cli, done, pass, serves } = await startServed();
-  expect((await cli("repair", machine, "--plan")).out).toContain(`service-restart ${machine}`);
-  expect((await cli("repair", machine, "--level", "power-cycle", "--plan")).out).toMatch(
+  expect((await cli("repair", machine, "--plan", "--guards")).out).toContain(`service-restart ${machine}`);
+  expect((await cli("repair", machine, "--level", "power-cycle", "--plan", "--guards")).out).toMatch(
     /power-off[\s\S]*taint-out-of-service[\s\S]*power-on/,
   );
   expect((await cli("repair", machine, "--level", "wipe")).out).toContain("restart, reboot, power-cycle");
@@ -87,7 +87,7 @@ test("`recover` offers a recovery for a silent machine, and none for a sick one"
 test("the plans of a repair and a check read as words", async () => {
   const { cli } = await startServed({ checks: [database, load] });
   const [repair, check] = [await cli("repair", machine, "--plan"), await cli("check", "w-02", "--plan")];
-  expect(repair.out).toMatch(/decide what to try:\s+a restart of kubelet \(.*the kubelet is down/);
+  expect(repair.out).toMatch(/Choose the repair level:\s+a restart of kubelet \(.*the kubelet is down/);
   expect(repair.out).not.toMatch(/course|cause:|boot id:/);
-  expect(check.out).toContain("note its checks: database, load");
+  expect(check.out).toContain("List the checks: database, load");
 });

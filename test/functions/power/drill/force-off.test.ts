@@ -228,8 +228,8 @@ test.each([
 
 test("a plan shows the forced power-off", async () => {
   const site = await startFed({});
-  expect((await command(site, "drill", machine, "--plan")).out).toMatch(/force-off box/);
-  expect((await command(site, "drill", machine, "--plan", "--no-force-off")).out).not.toMatch(/force-off box/);
+  expect((await command(site, "drill", machine, "--plan", "--guards")).out).toMatch(/force-off box/);
+  expect((await command(site, "drill", machine, "--plan", "--guards", "--no-force-off")).out).not.toMatch(/force-off box/);
   expect(site.sent()).toEqual([]);
 });
 

@@ -36,7 +36,7 @@ test("a rollout continues when the budget allows the eviction after 18 minutes",
 });
 
 test("a drain asks nobody if the budget allows the eviction in its first ten minutes", async () => {
-  const { box, rig, run } = await askingAbout([replica()], "drain: default/instance-manager-1");
+  const { box, rig, run } = await askingAbout([replica()], "Drain: default/instance-manager-1");
   await rig.clock.sleep(3 * minutes);
   box.pods = [{ ...replica(), blockedBy: undefined }];
   expect([await rig.ended(run), await questions(rig, run), box.did.drain]).toEqual(["ok", [], 1]);

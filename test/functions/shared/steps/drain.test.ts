@@ -16,7 +16,7 @@ test("a blocked drain shows its reason in lists and in the journal, and its budg
   const run = await rig.say("power-off-requested", { machine: "gpu-01" });
   await rig.clock.sleep(10_000);
   const reason = "default/web-1 (PodDisruptionBudget web)";
-  expect((await rig.summary(run))?.reason).toBe(`drain: ${reason}`);
+  expect((await rig.summary(run))?.reason).toBe(`Drain: ${reason}`);
   expect((await rig.journal(run)).at(-1)).toMatchObject({ is: "waiting", step: "drain", reason });
   await shows(rig, run, "Override the budget?");
   expect((await rig.summary(run))?.reason.match(/default\/[\w-]+/g)).toEqual(["default/web", "default/web-1"]);
