@@ -3,7 +3,6 @@ import {
   approvalDecided,
   approvalRequested,
   type Clock,
-  type Clock,
   createMemoryStore,
   type EventStore,
   type FunctionSpec,
