@@ -1,5 +1,6 @@
+import { createFakeTime } from "#events/testing/fake-time.ts";
 import { expect, test } from "vitest";
-import { withDeadline } from "#events";
+import { withDeadline, timeoutOn, withTimeout, scaledClock } from "#events";
 
 const never = () => new Promise(() => undefined);
 const expired = { sleep: async () => undefined };
@@ -22,4 +23,22 @@ test("a result or a bug passes through, and cancels the timer", async () => {
   expect(await withDeadline(clock, 1, async () => 7)).toBe(7);
   await expect(withDeadline(clock, 1, () => undefined.field)).rejects.toThrow(TypeError);
   expect(timers.map(({ aborted }) => aborted)).toEqual([true, true]);
+});
+
+test("timeouts expire in fake time, also nested ones", async () => {
+  const clock = createFakeTime().clock();
+  const outer = timeoutOn(clock, 90_000);
+  const middle = withTimeout(outer, 60_000);
+  const inner = withTimeout(middle, 30_000);
+  await clock.sleep(45_000);
+  expect([inner.reason?.name, middle.aborted]).toEqual(["TimeoutError", false]);
+  await clock.sleep(50_000);
+  expect(outer.aborted).toBe(true);
+});
+
+test("a scaled clock does not shorten the timeout of a call, because its devices answer in real time", async () => {
+  const clock = scaledClock(1_000_000);
+  const signal = timeoutOn(clock, 600_000);
+  await clock.sleep(1_200_000);
+  expect(signal.aborted).toBe(false);
 });

@@ -113,3 +113,15 @@ tellEverywhere(
   },
   [["honest", "crash"]],
 );
+
+test("a machine that was attested off loses its taint when it boots, although its BMC stays dead", async () => {
+  const { box, listed, rig, run } = await stalledAt("off");
+  box.press("off");
+  await rig.say("off-attested", { machine, reason: "unplugged", until: new Date(rig.clock.now() + hours).toISOString() });
+  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking", 10 * minutes);
+  await rig.answer(run, true);
+  await rig.until("it is tainted and listed", async () => box.node.taintedAt !== undefined && (await listed()).length === 1);
+  box.press("on");
+  await rig.until("it is back", () => serves(box), 10 * minutes);
+  expect([await rig.ended(run), box.node.taintedAt, box.writes]).toEqual(["ok", undefined, []]);
+});

@@ -100,14 +100,14 @@ test("a list that never ends causes an error with the size seen and the limit", 
 });
 
 /** A cluster whose API server does this with every request. */
-async function against(answer: RequestListener, request: number) {
+async function against(answer: RequestListener, request?: number, clock = systemClock) {
   const server = createServer(answer).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const at = `{server: "http://127.0.0.1:${port}", insecure-skip-tls-verify: true}`;
   const text = `{clusters: [{name: c, cluster: ${at}}], contexts: [{name: x, context: {cluster: c}}], current-context: x}`;
   const names = { nodeOf: (machine: string) => machine, machineOf: (node: string) => node };
-  const cluster = createKubernetesCluster({ kubeconfig: { text }, site: "lab", ...names, clock: systemClock, timeouts: { request } });
+  const cluster = createKubernetesCluster({ kubeconfig: { text }, site: "lab", ...names, clock, timeouts: { request } });
   onTestFinished(async () => {
     await cluster.close();
     server.closeAllConnections();
@@ -164,4 +164,20 @@ test.each([
   ];
   const { ready, wasReady } = podRead({ metadata, status: { conditions } }, new Set()) ?? {};
   expect({ ready, wasReady }).toEqual(expected);
+});
+
+test("a cordon outlasts an admission webhook that takes 30 seconds", async () => {
+  const timers = [];
+  const sleep = (ms, signal) =>
+    new Promise((resolve, reject) => {
+      timers.push({ ms, resolve });
+      signal?.addEventListener("abort", reject);
+    });
+  const node = { metadata: { name: "w1", uid: "n", resourceVersion: "1" }, spec: {}, status: {} };
+  const answer = ({ method }, response) => {
+    if (method === "PATCH") for (const timer of timers) if (timer.ms <= 30_000) timer.resolve();
+    response.end(JSON.stringify(node));
+  };
+  const cluster = await against(answer, undefined, { ...systemClock, sleep });
+  expect(await cluster.cordon("w1", { run: "r1", inherited: [] })).toBe("ours");
 });
