@@ -97,7 +97,7 @@ export function createFakePower(
   };
   const already = (to: "on" | "off"): Receipt | undefined => {
     const { state, raw, suspended } = status();
-    return state === to && !suspended ? { did: "already", answer: `PowerState ${raw}` } : undefined;
+    return state === to && !suspended && !isSilent() ? { did: "already", answer: `PowerState ${raw}` } : undefined;
   };
 
   const toggles = () => bmc.looseLed && machine.power() === "on";
