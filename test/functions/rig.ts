@@ -179,3 +179,9 @@ export const lastOf = async (rig: Rig, run: string) => (await rig.lines(run)).at
 /** Waits until lists show this reason for the run. */
 export const shows = (rig: Rig, run: string, reason: string) =>
   rig.until(`it shows ${reason}`, async () => (await rig.summary(run))?.reason.includes(reason));
+
+/** Waits until a recovery is listed as waiting for its device, and returns the device's error. */
+export async function stalled({ summary, until }: Pick<Rig, "summary" | "until">, run: string): Promise<string | undefined> {
+  await until("it stalls", async () => (await summary(run))?.stalled);
+  return (await summary(run))?.stalled;
+}

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf, lost, type Rig, rack, shows, startRig } from "../rig.ts";
+import { lastOf, lost, type Rig, rack, shows, startRig, stalled } from "../rig.ts";
 
 test("a BMC that reports another uuid is refused, and nothing is left behind", async () => {
   const rig = await startRig({ machines: rack });
@@ -25,7 +25,7 @@ test("a BMC that reports another serial is refused", async () => {
   expect(await lastOf(rig, run)).toContain("serial SN7K3Q99");
 });
 
-test("if the identity guard has missed a wrong BMC, the act's own check refuses, and a person is asked", async () => {
+test("if the identity guard has missed a wrong BMC, the act's own check refuses, and the recovery stalls", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   const power = rig.world.ports.power.of("gpu-02");
@@ -33,8 +33,7 @@ test("if the identity guard has missed a wrong BMC, the act's own check refuses,
   Object.assign(power, { identity: async () => honest });
   box.bmc.identity = { uuids: ["4c4c4544-0033-4a10-8051-c7c04f5a32ff"] };
   const run = await lost(rig);
-  expect(await rig.ended(run)).toBe("parked");
-  expect(await lastOf(rig, run)).toContain("this BMC says it is 4c4c4544-0033-4a10-8051-c7c04f5a32ff");
+  expect(await stalled(rig, run)).toContain("this BMC says it is 4c4c4544-0033-4a10-8051-c7c04f5a32ff");
   expect(box.writes).toEqual([]);
   expect(box.did.taint).toBe(0);
 });

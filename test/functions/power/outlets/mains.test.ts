@@ -7,7 +7,7 @@ import { cutMains } from "#functions/shared/steps/mains.ts";
 import { restoreMains } from "#functions/shared/steps/outlets.ts";
 import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import { reboot } from "#functions/shared/steps/talos.ts";
-import { lastOf, startRig } from "../../rig.ts";
+import { lastOf, startRig, stalled } from "../../rig.ts";
 import { operatorOf, screenOf } from "../../scaling/operator.ts";
 import { minutes } from "../../scaling/site.ts";
 import { machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
@@ -271,7 +271,7 @@ describe("the revival of a BMC", () => {
     const recovery = await lose();
     await until("it is tainted", () => box.did.taint === 1);
     box.bmc.silent = true;
-    await until("it stalls", async () => (await summary(recovery))?.stalled);
+    await stalled({ summary, until }, recovery);
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 
@@ -305,13 +305,13 @@ describe("the revival of a BMC", () => {
   });
 
   test("gives the machine its other outlet back if one stops answering, and tells a person", async () => {
-    const { answer, box, clock, order, result, until } = await startSilent();
+    const { answer, box, clock, order, summary, until } = await startSilent();
     const run = await order("revive-requested");
     await answer(run, true);
     await until("it has no mains", () => !outletsOf(box).includes(true));
     await clock.sleep(1000);
     outletOf(box).silent = true;
-    expect([await result(run), outletsOf(box)]).toEqual([expect.stringMatching(/^parked.*outlet 1/), [false, true]]);
+    expect([await stalled({ summary, until }, run), outletsOf(box)]).toEqual([expect.stringContaining("outlet 1"), [false, true]]);
   });
 
   test("that is cancelled while a machine has no mains tells a person, although the machine is meant to be off", async () => {
