@@ -3,7 +3,7 @@ import { planEvent, UnsupportedError } from "#events";
 import restartBmc from "#functions/power/restart-bmc.ts";
 import revive from "#functions/recovery/revive.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
-import { guardsOf, stalled } from "../rig.ts";
+import { guardsOf } from "../rig.ts";
 import { minutes } from "../scaling/site.ts";
 import { machine, server, serves, startFed } from "./outlets/mains-site.ts";
 
@@ -130,7 +130,7 @@ describe("while a taint relies on the machine being off", () => {
     const recovery = await site.lose();
     await site.until("it is tainted", () => site.box.did.taint === 1);
     site.box.bmc.hung = true;
-    await stalled(site, recovery);
+    await site.ended(recovery);
     return { ...site, recovery };
   }
 
@@ -138,7 +138,7 @@ describe("while a taint relies on the machine being off", () => {
     const { clock, order, recovery, result, say, sent, summary, world } = await startFenced();
     const run = await order(restart, { confirm: machine });
     await clock.sleep(minutes);
-    expect((await summary(recovery))?.stalled).toBeDefined();
+    expect((await summary(recovery))?.status).toBe("parked");
     world.api.reachable = reachable;
     await say("run-cancel-requested", { run: recovery });
     expect(await result(run)).toMatch(/refused by fence.*has the out-of-service taint/);

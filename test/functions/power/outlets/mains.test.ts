@@ -267,11 +267,11 @@ describe("the revival of a BMC", () => {
   });
 
   test("takes over from a recovery whose BMC stopped answering when the machine was off", async () => {
-    const { agreed, box, lose, order, summary, until } = await startFed(server);
+    const { agreed, box, ended, lose, order, until } = await startFed(server);
     const recovery = await lose();
     await until("it is tainted", () => box.did.taint === 1);
     box.bmc.silent = true;
-    await stalled({ summary, until }, recovery);
+    expect(await ended(recovery)).toBe("parked");
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 
