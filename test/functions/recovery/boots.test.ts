@@ -36,13 +36,14 @@ test("a boot after Lightsout has switched the machine on is cold, and counts onc
 test.each([
   ["refuses the power-on for a minute", 60_000, 0],
   ["takes 6 s for a request", 0, 6000],
-])("the wait for a BMC that %s is not learned as boot time", async (_, busyAfterMs, requestMs) => {
+])("the wait for a BMC that %s is not learned as boot time", async (_, busyMs, requestMs) => {
   const rig = await startRig({ machines: rack.slice(0, 3), watch: true, functions: [drill], devices: createSlowDevices({ requestMs }) });
   const box = rig.world.machine(name);
   box.host.bootMs = 100_000;
-  box.bmc.busyAfterMs = busyAfterMs;
   const run = await rig.say("drill-requested", { machine: name, forceOff: false });
   await rig.answer(run, true);
+  await rig.until("it is off", () => box.power() === "off");
+  box.bmc.busyUntil = rig.clock.mono() + busyMs;
   expect([await rig.ended(run), await bootsOf(rig)]).toEqual(["ok", [[true, 110]]]);
 });
 
