@@ -63,7 +63,12 @@ test.each([
 });
 
 test("an act's timeout starts at its gate", async () => {
-  const { status, tookMs } = await run(({ clock, step }) => step.act("cut", actAfter(() => clock.sleep(100_000), never)));
+  const { status, tookMs } = await run(({ clock, step }) =>
+    step.act(
+      "cut",
+      actAfter(() => clock.sleep(100_000), never),
+    ),
+  );
   expect([status, tookMs]).toEqual(["ok", 120_000]);
 });
 

@@ -1,6 +1,6 @@
-import { createFakeTime } from "#events/testing/fake-time.ts";
 import { expect, test } from "vitest";
-import { withDeadline, timeoutOn, withTimeout, scaledClock } from "#events";
+import { scaledClock, timeoutOn, withDeadline, withTimeout } from "#events";
+import { createFakeTime } from "#events/testing/fake-time.ts";
 
 const never = () => new Promise(() => undefined);
 const expired = { sleep: async () => undefined };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf, lost, type Rig, rack, shows, startRig, stalled } from "../rig.ts";
+import { lastOf, lost, type Rig, rack, shows, stalled, startRig } from "../rig.ts";
 
 test("a BMC that reports another uuid is refused, and nothing is left behind", async () => {
   const rig = await startRig({ machines: rack });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf, lost, rack, startRig, stalled } from "../rig.ts";
+import { lastOf, lost, rack, stalled, startRig } from "../rig.ts";
 
 test("timeout: no second protocol is tried and no second request is sent", async () => {
   const rig = await startRig({ machines: rack });

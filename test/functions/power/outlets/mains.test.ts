@@ -7,7 +7,7 @@ import { cutMains } from "#functions/shared/steps/mains.ts";
 import { restoreMains } from "#functions/shared/steps/outlets.ts";
 import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
 import { reboot } from "#functions/shared/steps/talos.ts";
-import { lastOf, startRig, stalled } from "../../rig.ts";
+import { lastOf, stalled, startRig } from "../../rig.ts";
 import { operatorOf, screenOf } from "../../scaling/operator.ts";
 import { minutes } from "../../scaling/site.ts";
 import { machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
