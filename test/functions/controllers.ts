@@ -13,8 +13,10 @@ export async function startControllers(
   const stops: Stop[] = [];
   const started = (stop: Stop) => void stops.unshift(stop);
   const watching = { watchesCluster: true, watchesTalos: !ports.talos.absent, arms: undefined, refused: () => undefined };
+  // Fake machines lack the fields that only the configuration has.
+  const machines = ports.inventory.machines() as unknown as typeof defaultConfig.machines;
   await startWatchers(
-    { ...defaultConfig, machines: ports.inventory.machines() as typeof defaultConfig.machines, ...config },
+    { ...defaultConfig, machines, ...config },
     { ...watching, worker, ports, guardsOver, started, stopAfterWorker: started, ...options },
   );
   return async () => {

@@ -73,7 +73,7 @@ export async function startRig(options: RigOptions): Promise<Rig> {
   const store = createMemoryStore({ clock });
   // A watcher misses a machine after 40 s. That leaves a test 30 s until the recovery acts, as without one.
   const world = createFakeWorld(clock, { ...(options.watch && { patience: "70s" }), ...options });
-  Object.assign(world.ports, options.devices?.portsOf(world, clock));
+  Object.assign(world.ports, options.devices?.portsOf(world as FakeWorld & { ports: Ports }, clock));
   const { functions = builtin } = options;
   const site = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
   const { guardsOver, ports, worker } = site;
