@@ -71,7 +71,7 @@ type WorldPorts = Omit<
 >;
 
 /** The settings of a site that its worker needs. */
-interface SiteSettings extends Required<Pick<WorkerOptions, "approvals" | "keep">> {
+export interface SiteSettings extends Required<Pick<WorkerOptions, "approvals" | "keep">> {
   readonly site: string;
   readonly budget: Config["guards"]["budget"];
   readonly policy: Ports["policy"];

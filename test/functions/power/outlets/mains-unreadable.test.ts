@@ -17,7 +17,7 @@ test("an outlet that cannot be read while it is off gets its on, and the steps t
   const { journal, summary } = await operatorOf(site).run(run);
   expect(journal.flatMap(({ undone }) => undone ?? [])).toEqual(["cannot-tell", "not-done"]);
   expect(JSON.stringify(journalLines(journal, clock.now(), {}))).toMatch(
-    /not confirmed {2}switch [^"]* off".*not done {2}switch [^"]* back on".*\d {2}done {2}switch [^"]* back on, without a reading/,
+    /not confirmed {2}Turn off [^"]*".*not done {2}Turn [^"]* back on".*\d {2}done {2}Turn [^"]* back on, although it cannot be read/,
   );
   const faults = detailsOf(summary, journal, "test", traitsById([])).steps.filter(({ is }) => is === "fault");
   expect(faults.map(({ seen }) => seen.split(";")[0])).toEqual(["not confirmed", "not done"]);
