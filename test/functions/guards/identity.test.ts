@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DeviceError } from "#events";
 import { lastOf, lost, type Rig, rack, shows, stalled, startRig } from "../rig.ts";
 
 test("a BMC that reports another uuid is refused, and nothing is left behind", async () => {
@@ -102,10 +103,11 @@ test("a person's approval of a Node without proof does not allow another machine
   expect(box.writes).toEqual([]);
 });
 
-test("while the BMC is silent, a cordon asks if the inventory has no uuid to compare with the Node", async () => {
+test("while the BMC gives no identity, a cordon asks if the inventory has no uuid to compare with the Node", async () => {
   const rig = await startRig({ machines: rack });
   const box = nameless(rig);
-  box.bmc.silent = true;
+  const silence = new DeviceError("LO_BMC_TIMEOUT", { target: box.name, operation: "identity", effect: "none" }, "no answer");
+  rig.world.ports.power.of(box.name).identity = () => Promise.reject(silence);
   const run = await lost(rig);
   await shows(rig, run, "no BMC answers, and the inventory has no uuid");
   expect(box.node.unschedulable).toBe(false);

@@ -26,10 +26,11 @@ test("HTTP 400 or 409 because the machine is already off: the state decides, and
   const { DeviceError } = await import("#events");
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
-  box.bmc.refuses = (verb) => {
+  rig.world.ports.power.of("gpu-02").off = async (permit) => {
+    await permit.gate();
     box.press("off");
-    box.bmc.refuses = () => undefined;
-    return new DeviceError("LO_BMC_REFUSED", { target: "gpu-02", operation: verb, effect: "none" }, "HTTP 409: the system is off already");
+    const about = { target: "gpu-02", operation: permit.verb, effect: "none" } as const;
+    throw new DeviceError("LO_BMC_REFUSED", about, "HTTP 409: the system is off already");
   };
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("ok");

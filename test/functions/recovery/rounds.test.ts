@@ -60,8 +60,8 @@ test("when a cluster answers again after an hour, the lost machine is recovered 
   const rig = await hung();
   await rig.until("a run begins", async () => (await rig.runsOf("gpu-02")).length > 0);
   rig.world.api.reachable = false;
-  expect(await firstRound(rig)).toBe("failed");
-  await rig.clock.sleep(20 * minuteMs);
+  await rig.clock.sleep(60 * minuteMs);
+  expect((await rig.runsOf("gpu-02")).map(({ status }) => status)).toEqual(["waiting"]);
   rig.world.api.reachable = true;
   await recovered(rig);
   expect(rig.world.machine("gpu-02").did).toMatchObject({ off: 1, on: 1 });
