@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { requestCounts } from "#test/functions/slow-devices.ts";
 import { lasting } from "./exception-histories.ts";
 import { happening } from "./kept.ts";
 import { wholeHistoryOf } from "./seeds.ts";
@@ -6,12 +7,35 @@ import { simulate } from "./simulation.ts";
 import { firstWithSlowBmcs, noBackstopIsReached } from "./slow-bmcs.ts";
 
 const siteWith = (traits) => ({ machines: 6, timing: true, bmcs: { "worker-1": traits } });
+const slowest = { requestMs: 6000, requests: requestCounts.lenovo };
 
 test("only the seeds of the newest range have slow, lossy and dark BMCs", () => {
   const tenFrom = (seed) => JSON.stringify(Array.from({ length: 10 }, (_, index) => wholeHistoryOf(seed + index, 0.5)));
   const [older, newest] = [tenFrom(firstWithSlowBmcs - 10), tenFrom(firstWithSlowBmcs)];
   for (const trait of ['"requestMs":6000', '"misses":0.1', "loses power with its BMC"])
     expect([older.includes(trait), newest.includes(trait)], trait).toEqual([false, true]);
+});
+
+test.for([
+  ["takes 6 s for a request", slowest],
+  ["takes 2.5 s for a request, and misses one call in ten", { requestMs: 2500, misses: 0.1 }],
+])("in the settled phase, a machine whose BMC %s is recovered in the predicted time", async ([, traits]) => {
+  const history = lasting(2, [], { ...siteWith(traits), settled: { happenings: [], machine: "worker-1" } });
+  const { settled, story, violations } = await simulate(history, { settles: false });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(settled).toEqual({ predicted: "recover", matches: true, isTimed: true });
+  expect(story.join("\n")).toContain(`(${traits.requestMs} ms a request`);
+});
+
+test("the slow BMCs of three hung control planes do not restart their grace periods", async () => {
+  const site = { machines: 6, timing: true, quorumLoss: true, bmcs: { "cp-1": slowest, "cp-2": slowest, "cp-3": slowest } };
+  const { story, violations } = await simulate(lasting(28, [happening(600, "control planes hang", "cp-1", 20, 3)], site), {
+    settles: false,
+  });
+  const told = story.join("\n");
+  expect(violations, told).toEqual([]);
+  expect(told).toMatch(/quorum-lost \w+: finished ok/);
+  expect(told).not.toContain("has not been silent for its grace period");
 });
 
 test("a machine that has lost power with its BMC is reported, and serves without a power cycle once the power is back", async () => {

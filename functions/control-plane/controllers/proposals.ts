@@ -124,8 +124,9 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
       return { ...outage, members };
     }
     const machines: Proposed[] = [];
-    for (const { machine, state } of silent) {
-      const asked = await judge(machine, state, child);
+    // One after the other, slow BMCs would keep the controller from its next reading for so long that the grace periods restart.
+    const judged = await Promise.all(silent.map(async (one) => ({ ...one, asked: await judge(one.machine, one.state, child) })));
+    for (const { asked, machine, state } of judged) {
       if (!Array.isArray(asked)) {
         members[machine] = withNote(state, asked);
         continue;
