@@ -37,6 +37,7 @@ test("HTTP 400 or 409 because the machine is already off: the state decides, and
   const lines = await rig.lines(run);
   expect(lines).toContain('outcome "power off" not-done: gpu-02: force-off: HTTP 409: the system is off already');
   expect(lines).toContain('outcome "power off" done: power Off');
+  expect(lines.filter((line) => line.startsWith('intent "power off"'))).toHaveLength(1);
   expect(box.writes.map((write) => write.verb)).toEqual(["power-on"]);
 });
 
