@@ -24,7 +24,7 @@ import { inAnyBoot } from "../shared/steps/takes-pods.ts";
 export default defineRunbook(
   {
     id: "control-plane-lost",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: finishingRestart.after,
       async finish(run) {

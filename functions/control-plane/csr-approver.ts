@@ -8,7 +8,7 @@ import { noteSleep } from "../shared/steps/sleeper.ts";
 export default defineRunbook(
   {
     id: "csr-approver",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: servingRequested,
     acts: ["approve-serving"],

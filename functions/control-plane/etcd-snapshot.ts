@@ -6,7 +6,7 @@ import { takeSnapshot } from "../shared/steps/snapshot.ts";
 export default defineRunbook(
   {
     id: "etcd-snapshot",
-    revision: 2,
+    revision: 3,
     on: etcdSnapshotRequested,
     traits: { operation: "an etcd snapshot", startsRuns: false },
     timeout: "2h",

@@ -15,7 +15,7 @@ import { endsOf } from "../shared/steps/dispatch.ts";
 export default defineRunbook(
   {
     id: "quorum-lost",
-    revision: 2,
+    revision: 3,
     on: quorumLost,
     timeout: "7d",
     traits: {

@@ -18,7 +18,7 @@ const atOnce = 16;
 export default defineRunbook(
   {
     id: "drift-check",
-    revision: 5,
+    revision: 6,
     on: driftCheckRequested,
     timeout: "12h",
     traits: { operation: "a drift check", startsRuns: false, phrases: passive("checked for drift") },

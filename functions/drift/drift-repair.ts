@@ -11,7 +11,7 @@ import { settleNode } from "./steps/settle.ts";
 export default defineRunbook(
   {
     id: "drift-repair",
-    revision: 5,
+    revision: 6,
     ifInterrupted: beginningAnew,
     on: driftFound,
     acts: ["settle-node"],

@@ -13,7 +13,7 @@ const subject = subjects["firmware-rollout"];
 export default defineRunbook(
   {
     id: "firmware-rollout",
-    revision: 3,
+    revision: 4,
     on: firmwareRolloutRequested,
     timeout: "30d",
     traits: { operation: "a firmware rollout", startsRuns: true, phrases: passive("updated"), preview: previewFirmwareRollout },

@@ -6,7 +6,7 @@ import { defineRunbook } from "../shared/define/runbook.ts";
  * a repair by itself.
  */
 export default defineRunbook(
-  { id: "gpu-fault", on: gpuFault, traits: { operation: "a GPU fault assessment", startsRuns: false }, timeout: "10m" },
+  { id: "gpu-fault", revision: 1, on: gpuFault, traits: { operation: "a GPU fault assessment", startsRuns: false }, timeout: "10m" },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
     if (ports.inventory.machine(machine).gpus === 0)

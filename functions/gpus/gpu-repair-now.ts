@@ -9,7 +9,7 @@ import gpuRepair from "./gpu-repair.ts";
 export default defineRunbook(
   {
     id: "gpu-repair-now",
-    revision: 5,
+    revision: 6,
     ifInterrupted: restartRunAfterBoot,
     on: gpuRepairRequested,
     acts: gpuRepair.acts,

@@ -9,7 +9,7 @@ import { startEtcd } from "./steps/start-etcd.ts";
 export default defineRunbook(
   {
     id: "etcd-bootstrap",
-    revision: 5,
+    revision: 6,
     ifInterrupted: {
       after: ["bootstrap"],
       async finish({ acts, machine, ports, step }) {

@@ -29,7 +29,7 @@ import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/d
 export default defineRunbook(
   {
     id: "drill",
-    revision: 5,
+    revision: 6,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

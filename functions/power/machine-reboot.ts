@@ -22,7 +22,7 @@ import { rebootThroughFirmware } from "../shared/steps/talos-role.ts";
 export default defineRunbook(
   {
     id: "machine-reboot",
-    revision: 3,
+    revision: 4,
     ifInterrupted: finishingRestart,
     on: machineRebootRequested,
     acts: ["cordon", "boot-once", "os-reboot"],

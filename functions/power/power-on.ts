@@ -17,7 +17,7 @@ import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 export default defineRunbook(
   {
     id: "power-on",
-    revision: 5,
+    revision: 6,
     ifInterrupted: beginningAnew,
     on: powerOnRequested,
     acts: ["power-on", "mains-on", "boot-once"],

@@ -6,7 +6,7 @@ import { checkBmc, flashRefusal, restartBmc } from "../shared/steps/restart-bmc.
 export default defineRunbook(
   {
     id: "restart-bmc",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: ["reset-controller"],
       finish: async () => ({ is: "done", reason: "the restart was requested, but not verified. Check the BMC: lightsout doctor" }),

@@ -25,7 +25,7 @@ import { verifyLoss } from "./steps/silence.ts";
 export default defineRunbook(
   {
     id: "node-lost",
-    revision: 5,
+    revision: 6,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     acts: ["cordon", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],

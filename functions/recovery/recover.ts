@@ -10,7 +10,7 @@ import nodeLost from "./node-lost.ts";
 export default defineRunbook(
   {
     id: "recover",
-    revision: 5,
+    revision: 6,
     ifInterrupted: finishingRecovery,
     on: recoveryRequested,
     acts: nodeLost.acts,

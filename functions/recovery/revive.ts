@@ -23,7 +23,7 @@ import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilen
 export default defineRunbook(
   {
     id: "revive",
-    revision: 5,
+    revision: 6,
     ifInterrupted: {
       after: ["mains-off"],
       async finish(run) {

@@ -18,7 +18,7 @@ import { findUnverifiedChange, requireSettingsApplied } from "../shared/steps/un
 export default defineRunbook(
   {
     id: "check",
-    revision: 4,
+    revision: 5,
     on: checkRequested,
     acts: ["cordon"],
     aim: "on",

@@ -15,7 +15,7 @@ const subject = subjects["config-rollout"];
 export default defineRunbook(
   {
     id: "config-rollout",
-    revision: 4,
+    revision: 5,
     on: configRolloutRequested,
     timeout: "30d",
     traits: { operation: "a configuration rollout", startsRuns: true, phrases: passive("configured"), preview: previewConfigRollout },

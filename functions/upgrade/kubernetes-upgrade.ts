@@ -12,7 +12,7 @@ import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } 
 export default defineRunbook(
   {
     id: "kubernetes-upgrade",
-    revision: 5,
+    revision: 6,
     on: kubernetesUpgradeRequested,
     timeout: "48h",
     traits: { operation: "a Kubernetes upgrade", startsRuns: true, phrases: passive("upgraded"), preview: previewKubernetesUpgrade },

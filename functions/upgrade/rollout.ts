@@ -16,7 +16,7 @@ const subject = subjects.rollout;
 export default defineRunbook(
   {
     id: "rollout",
-    revision: 5,
+    revision: 6,
     on: rolloutRequested,
     timeout: "30d",
     traits: { operation: "a Talos rollout", startsRuns: true, phrases: passive("upgraded"), preview: previewRollout },

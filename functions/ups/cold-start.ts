@@ -9,7 +9,7 @@ import { planColdStart } from "../shared/steps/cold-start-plan.ts";
 export default defineRunbook(
   {
     id: "cold-start",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: coldStartRequested,
     traits: { operation: "a cold start", startsRuns: true, preview: previewColdStart },

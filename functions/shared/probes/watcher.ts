@@ -2,7 +2,7 @@
 // sets the pace, and a caller's timeout is never taken for a silent BMC.
 import {
   answerOrReason,
-  DeviceError,
+  isMissedReading,
   type GapFinding,
   ifAnswered,
   type Life,
@@ -144,8 +144,7 @@ async function readBmc(machine: string, watch: LossWatch, withActivity: boolean,
   const askTwice = <Answer>(call: () => Promise<Answer> | Answer): Promise<Answer> =>
     ask(call).catch(async (error: unknown) => {
       const wasSilent = typeof seen.last?.bmc === "string" && watch.answeredAt < seen.last.endedAt;
-      if (!(error instanceof DeviceError) || wasSilent || isAbandoned(watch)) throw error;
-      if (error.code !== "LO_BMC_TIMEOUT" && error.code !== "LO_BMC_UNREACHABLE") throw error;
+      if (!isMissedReading(error) || wasSilent || isAbandoned(watch)) throw error;
       watch.hasMissed = true;
       await record(machine, watch, { power: "silent" }, ports);
       return await ask(call);

@@ -295,7 +295,9 @@ test("each machine is watched by one worker, and sixty faults of one cause are o
   const followers = () => names.map((name) => world.machine(name).system.followers.size);
   const { kv } = runtime.store;
   for (let revision: number | undefined = 0, second = 0; second < 21; second += 1) {
-    revision = await kv.put("leases", "other", {}, revision ?? 0);
+    // Instances share only the machines of the same inventory, which a lease names.
+    const { value } = await kv.get("leases", runtime.worker());
+    revision = await kv.put("leases", "other", value, revision ?? 0);
     await clock.sleep(1000);
   }
   expect(new Set(followers())).toEqual(new Set([0, 1]));

@@ -53,8 +53,7 @@ test("budgets: a machine whose recovery a person has approved is switched on, ev
 });
 
 test("budgets: a limit per month counts a whole month", async () => {
-  const limit = { perMachine: ["1/30d"], fleet: "4/24h" } as const;
-  const rig = await startRig({ machines: rack, functions: [{ ...nodeLost, limit }] });
+  const rig = await startRig({ machines: rack, budget: { perMachine: ["1/30d"] } });
   const { reservations } = rig.runtime;
   const at = rig.clock.now();
   await reservations.reserve("machine/gpu-02", "first", at, () => true);

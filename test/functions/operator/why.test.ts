@@ -48,7 +48,7 @@ test("the name of a step is shown as the current step, not as something that was
   const rig = await site();
   const run = await lost(rig);
   await rig.until("it is at a step", async () => (await rig.summary(run))?.step === "a new boot id");
-  expect((await rig.why()).answer).toBe('node-lost is running, at the step "a new boot id"');
+  expect((await rig.why()).answer).toBe('node-lost is running, at the step "Wait for the machine to boot"');
 });
 
 test("a cordon that a Lightsout run left is shown with the command that removes it, and a person's cordon is not", async () => {

@@ -46,13 +46,15 @@ const starts = {
   },
 };
 
-test.for(Object.entries(starts))("a machine that comes late from %s serves, and nothing stays listed", async ([, begin]) => {
+test.for(Object.entries(starts))("a machine that comes late from %s serves, and is not listed", async ([name, begin]) => {
   const site = await start();
   site.box.host.bootMs = lateMs;
   await begin(site);
   await site.comesLate();
   const { did } = site.box;
-  expect([serves(site.box), await site.quarantine(), await site.problems(), did.on + did.reboot]).toEqual([true, undefined, [], 1]);
+  expect([serves(site.box), await site.quarantine(), did.on + did.reboot]).toEqual([true, undefined, 1]);
+  // The function has failed before its later steps, which its author must still learn.
+  expect(await site.problems()).toMatchObject(name === "a function's restart" ? [{ kind: "function-error", machines: [] }] : []);
 });
 
 test.for(["off", "on"])("a power-on that leaves no mark is completed when its machine reports (it was %s)", async (power) => {

@@ -21,7 +21,7 @@ const slowLogMs = 15_000;
 export async function calibrate(machine: string, isManual: boolean, step: Step, ports: Ports): Promise<void> {
   const { evidence } = ports.history;
   if (ports.cluster.absent || !ports.inventory.machine(machine).bmc) return;
-  const before = await step.read("read its boot signals", (signal) => signalsOrObstacle(machine, isManual, ports, signal), {});
+  const before = await step.read("read its boot signals", (signal) => signalsOrObstacle(machine, isManual, ports, signal));
   const measured = typeof before === "string" ? { whyNot: before } : await measure(machine, { before, isManual }, step, ports);
   await step.run("keep its calibration", async (signal) =>
     evidence.calibrate(machine, measured, (await nodeIfReachable(machine, ports, signal))?.memory),
