@@ -54,6 +54,8 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
 
 export interface DriverOptions {
   readonly clock: Clock;
+  /** Measures how long a machine takes. In the lab it runs faster than `clock`, which times the network. Default: `clock`. */
+  readonly machineClock?: Clock | undefined;
   readonly pins: Pins;
   /** Signs of life, for devices that cannot read the power themselves. */
   readonly os?: Os;

@@ -4,8 +4,8 @@ import { type Clock, DeviceError } from "#events";
 import type { Password } from "./password.ts";
 
 /**
- * Protects one BMC: one request at a time, a minimum pause between requests, and no further login after a rejected one until the
- * credentials change (BMCs lock accounts and block addresses).
+ * Protects one BMC: one request at a time, a minimum pause between requests, and a growing pause after each rejected
+ * login (BMCs lock accounts and block addresses).
  */
 export interface Governor {
   /**
@@ -50,7 +50,9 @@ export function createGovernor(
         { target: machine, operation, effect: "none" },
         "the BMC previously rejected these credentials",
         {
-          hint: password?.hint() ?? "Correct the user or password in lightsout.yaml and reload; no login is tried until then",
+          hint:
+            password?.hint() ??
+            "Correct the user or password in lightsout.yaml and reload. The login is retried after 1, 5 and 15 minutes, then hourly",
         },
       );
     }

@@ -52,7 +52,7 @@ export interface HttpAnswer {
   readonly reason: string;
   /** The value of a header by its lower-case name. */
   readonly header: (name: string) => string | undefined;
-  /** Empty if the response to a change broke off after its status. */
+  /** Empty if an error, or the response to a change, broke off after its status. */
   readonly text: string;
 }
 
@@ -172,7 +172,7 @@ export function createConnection(options: {
           ...(upload && { headersTimeout: 0 }),
         });
         answered += 1;
-        const text = await read(response.body, maxBytes, changes);
+        const text = await read(response.body, maxBytes, changes || response.statusCode >= 400);
         return { status: response.statusCode, reason: response.statusText, header: (name) => [response.headers[name]].flat()[0], text };
       } catch (error) {
         gated?.throwIfRefused();
@@ -192,15 +192,15 @@ export function createConnection(options: {
   };
 }
 
-async function read(body: AsyncIterable<Uint8Array>, maxBytes: number, changes: boolean): Promise<string> {
+async function read(body: AsyncIterable<Uint8Array>, maxBytes: number, isStatusEnough: boolean): Promise<string> {
   try {
     const bytes = await readAll(maxBytes, body);
     // An iLO compresses its registries without being asked.
     const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
     return (isGzip ? gunzipSync(bytes, { maxOutputLength: maxBytes }) : bytes).toString("utf8");
   } catch (error) {
-    // The status alone answers a change. If the body breaks off, the request was still accepted.
-    if (changes) return "";
+    // The status alone answers a change or reports an error. Some iDRAC8s break off the body of a 401.
+    if (isStatusEnough) return "";
     throw error;
   }
 }

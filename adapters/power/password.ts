@@ -30,7 +30,7 @@ export interface Password {
   renew(): boolean;
   /** After a rejection: whether another login may be tried now, with `current`. */
   mayRetry(): boolean;
-  /** The next step for a person while logins are stopped. `undefined` if the password is not in a file. */
+  /** The next step for a person while logins are paused. `undefined` if the password is not in a file. */
   hint(): string | undefined;
 }
 
@@ -41,14 +41,18 @@ const longestPauseMs = 15 * minuteMs;
 /** How long no login is tried after this many rejections in a row. */
 export const pauseAfter = (failures: number): number => (failures === 0 ? 0 : (pausesMs[failures - 1] ?? longestPauseMs));
 
-/** A file's password that has never worked is retried after these times, because the BMC may get it later than the file. */
-const retriesMs: readonly number[] = [15 * minuteMs, 120 * minuteMs];
+/** A BMC under load rejects the right password too, so every password is tried again. The last pause outlasts the usual lockouts. */
+const retryMinutes: readonly number[] = [1, 5, 15];
+const longestRetryMinutes = 60;
+
+/** How long after this many rejections in a row the same password is tried again. */
+export const retryPauseAfter = (rejections: number): number => (retryMinutes[rejections - 1] ?? longestRetryMinutes) * minuteMs;
 
 /** @param maxBytes the longest password that the protocol can send */
 export function createPassword(source: PasswordSource & { readonly clock: Clock }, maxBytes = Number.POSITIVE_INFINITY): Password {
   const { clock, rereadPassword } = source;
   let current = source.password;
-  let hasWorked = false;
+  /** Retries of the current password. They are not among the `failures`, so that they do not delay a corrected one. */
   let retries = 0;
   let failures = 0;
   let failedAt = 0;
@@ -68,7 +72,6 @@ export function createPassword(source: PasswordSource & { readonly clock: Clock 
     // A shorter password may be a write that has stalled. It must not become the third failure in a minute.
     if (wasRepeated && failures > 0 && file.value.length < current.length && clock.mono() - failedAt < minuteMs) return false;
     current = file.value;
-    hasWorked = false;
     retries = 0;
     return true;
   };
@@ -76,13 +79,13 @@ export function createPassword(source: PasswordSource & { readonly clock: Clock 
   return {
     current: () => current,
     accepted() {
-      hasWorked = true;
+      retries = 0;
       failures = 0;
       wasRepeated = false;
       previous = undefined;
     },
     rejected() {
-      failures += 1;
+      if (retries === 0) failures += 1;
       failedAt = clock.mono();
     },
     doubted() {
@@ -100,8 +103,7 @@ export function createPassword(source: PasswordSource & { readonly clock: Clock 
         previous = undefined;
         return true;
       }
-      const waitMs = retriesMs[retries];
-      if (hasWorked || file?.value !== current || waitMs === undefined || clock.mono() - failedAt < waitMs) return false;
+      if (clock.mono() - failedAt < retryPauseAfter(failures + retries)) return false;
       retries += 1;
       return true;
     },

@@ -102,7 +102,8 @@ export interface SerialConsole {
 export interface BmcEvents {
   /** All subscriptions, also those of other programs. If events are turned off at the BMC, `off` says how to turn them on. */
   subscriptions(signal: AbortSignal): Promise<{ readonly subscriptions: readonly Subscription[]; readonly off?: string }>;
-  subscribe(destination: string, signal: AbortSignal): Promise<void>;
+  /** With `selfSigned`, asks the BMC not to verify the certificate of the destination. */
+  subscribe(destination: string, signal: AbortSignal, receiver?: { readonly selfSigned: boolean }): Promise<void>;
   unsubscribe(id: string, signal: AbortSignal): Promise<void>;
   /** The events in a body that the BMC has posted. Leaves out what it cannot read, and never throws. */
   parse(body: string): readonly BmcEvent[];
@@ -154,6 +155,8 @@ export interface PowerStatus {
    * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
    */
   readonly seems?: "off";
+  /** With `unknown`: the BMC reports Off in one place, but not in another that must follow. */
+  readonly contradicted?: true;
   /** With `off`: a person says so, and the device cannot tell. */
   readonly attested?: true;
   /** With `on`: the operating system is suspended. The machine would resume where it stopped, so it is not off. `on` wakes it. */

@@ -18,6 +18,7 @@ import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 import { type Agreed, agreeToDrill } from "./steps/drill/agree.ts";
 import { measureBmcSpeed } from "./steps/drill/bmc-speed.ts";
 import { calibrate, withoutUnsentReboot } from "./steps/drill/calibrate.ts";
+import { contradictedOff } from "./steps/drill/contradicted-off.ts";
 import { proveOutlets, type Shown, switchOffForDrill } from "./steps/drill/drilled-outlets.ts";
 import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
 
@@ -113,7 +114,7 @@ async function gracefulCycle(
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
   const whileOff = await probeWhileOff(machine, step, ports);
-  const shown = outlets ? await proveOutlets(machine, outlets, cut, step, ports) : {};
+  const shown = outlets ? await proveOutlets(machine, outlets, cut, step, ports) : ((await contradictedOff(machine, step, ports)) ?? {});
   await switchOn(machine, step, ports);
   if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
   else await proveReturned(machine, step, ports, before.bootId, before.system);
@@ -131,7 +132,7 @@ interface FirstCycle {
 
 /**
  * Power-cycles the machine again, this time by force, if that was approved. The test is skipped if pods must be protected, or if the
- * outlets have already failed the drill. `untested` says why a requested test has no result.
+ * first cycle has already failed the drill. `untested` says why a requested test has no result.
  */
 async function testForcedPowerOff(
   machine: string,

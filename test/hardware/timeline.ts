@@ -1,3 +1,4 @@
+import { fields } from "#adapters/power/fields.ts";
 import type { Traffic, Transcript, TranscriptStep } from "#adapters/power/transcript.ts";
 import { type Clock, present } from "#events";
 
@@ -41,6 +42,13 @@ export function createTimeline({ power, protocol, steps, traffic: stored }: Tran
   const powerAt = (time: number): string | undefined => (power.findLast(({ at }) => at <= time) ?? power[0])?.state;
   const isFailure = ({ answer }: Timed): boolean =>
     !answer || (protocol === "ipmi" ? answer.status !== 0 : answer.status >= 500 || [401, 429].includes(answer.status));
+  /** Older drivers read no chassis while the machine was off. An answer from another time gets the power state of this one. */
+  const withPresentPower = (old: Timed): Timed => {
+    const body = fields(old.answer?.body);
+    if (!old.answer || !old.request.includes("/Chassis/") || body.PowerState === undefined) return old;
+    const PowerState = powerAt(Math.min(now, end())) === "off" ? "Off" : "On";
+    return { ...old, answer: { ...old.answer, body: { ...body, PowerState } } };
+  };
   const moveTo = (at: number): void => {
     since = at;
     now = at;
@@ -67,7 +75,8 @@ export function createTimeline({ power, protocol, steps, traffic: stored }: Tran
       if (!found) return void missing.reads.push(keyOf(request));
       // A failure is repeated only if it lasted.
       const next = isFailure(found) ? inState.find(({ at }) => at > found.at) : undefined;
-      if (inState.includes(found)) now = Math.max(now, (next ?? found).at);
+      if (!inState.includes(found)) return withPresentPower(found);
+      now = Math.max(now, (next ?? found).at);
       return found;
     },
     write(request) {

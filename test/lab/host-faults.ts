@@ -8,6 +8,8 @@ export interface Faults {
   ignores: Set<HostAction>;
   /** The BMC reports Off while the machine runs on. */
   liesOff: boolean;
+  /** An OpenBMC reports its chassis On while the machine is off. */
+  chassisStaysOn?: boolean;
   /** The BMC does not answer at all. */
   bmcDead: boolean;
   /** The BMC refuses power requests for now (409, completion code C0), and answers reads. */

@@ -36,7 +36,15 @@ export function createLabEvents(personality: Personality, error: (status: number
     if (subscriptions.size >= most) return error(403, "Base.1.8.EventSubscriptionLimitExceeded", "There are too many subscriptions.");
     ids += 1;
     const path = at("EventService", "Subscriptions", String(ids));
-    subscriptions.set(path, { "@odata.id": path, Id: String(ids), Name: "Subscription", ...body, Status: { State: "Enabled" } });
+    const defaults = personality.verifiesReceiver && { VerifyCertificate: true };
+    subscriptions.set(path, {
+      "@odata.id": path,
+      Id: String(ids),
+      Name: "Subscription",
+      ...defaults,
+      ...body,
+      Status: { State: "Enabled" },
+    });
     return { status: 201, headers: { Location: path }, body: subscriptions.get(path) };
   };
   const describe = () => ({
@@ -47,6 +55,11 @@ export function createLabEvents(personality: Personality, error: (status: number
   });
   const deliver = async (subscription: Document, Events: Document[]) => {
     const body = { "@odata.type": "#Event.v1_4_0.Event", Id: "1", Name: "Events", Context: subscription.Context, Events };
+    // No receiver in the lab has a certificate that a BMC trusts. OpenBMC deletes a subscription whose deliveries fail.
+    if (personality.verifiesReceiver && subscription.VerifyCertificate) {
+      subscriptions.delete(String(subscription["@odata.id"]));
+      return 0;
+    }
     const status = await post(String(subscription.Destination), JSON.stringify(body));
     if (status < 200 || status >= 300) subscription.Status = { State: "Disabled" };
     return status;

@@ -7,6 +7,8 @@ export interface FirmwareStyle {
   readonly maxImageBytes?: number;
   /** `job`: a Dell job with its task, named in Location. `task`: a task in the body too. `state`: only the state of the UpdateService. */
   readonly tracking: "job" | "task" | "state";
+  /** A task is Cancelled after this long, while its flash goes on and shows in the firmware inventory. */
+  readonly cancelsAfterMs?: number;
   /** The task completes after the upload, and a job of the JobService does the flash. */
   readonly handsOver?: true;
   readonly taskNames?: Readonly<Record<FirmwareComponent, string>>;
@@ -64,7 +66,7 @@ const styles: Readonly<Record<string, FirmwareStyle>> = {
     settingsHoldAll: true,
     sriov: "DevicesandIOPorts_SRIOV",
   },
-  OpenBmc: { ...bmcweb, targets: { bios: "/FirmwareInventory/BIOS", bmc: "/Managers/bmc" } },
+  OpenBmc: { ...bmcweb, cancelsAfterMs: 300_000, targets: { bios: "/FirmwareInventory/BIOS", bmc: "/Managers/bmc" } },
   Ami: { simpleUpdate: true, tracking: "task", settingsId: "SD", settingsHoldAll: true, sriov: "SRIOVEnable" },
 };
 

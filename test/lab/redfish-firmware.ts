@@ -17,6 +17,8 @@ export interface FirmwareFaults extends BiosFaults {
    * disappears and nothing is flashed. `no-effect`: the task succeeds and the version stays. `hangs`: the task runs for ever.
    */
   update?: "failed" | "critical" | "stuck" | "vanishes" | "no-effect" | "hangs" | undefined;
+  /** How long a flash takes. Default 30 s. */
+  flashMs?: number;
   /** A Dell restarts the host for a BIOS image, whatever the apply time (iDRAC9 4.40). */
   restartsHost?: boolean;
   /** A Dell starts the host a second time after a job. */
@@ -113,7 +115,7 @@ export function createLabFirmware(options: {
 
   async function flash(job: LabJob, { component, version }: ImageHeader): Promise<void> {
     job.phase = "running";
-    await clock.sleep(flashMs);
+    await clock.sleep(faults.flashMs ?? flashMs);
     if (job.endedAt !== undefined || faults.update === "hangs") return;
     if (faults.update !== "no-effect") flashed.set(component, version);
     jobs.end(job, "done");
@@ -188,6 +190,8 @@ export function createLabFirmware(options: {
         { Id: "BIOS", Name: "BIOS", Version: host.bios, Updateable: true },
         { Id: "BMC", Name: "BMC", Version: bmcVersion, Updateable: true },
       ]);
+      if (style.cancelsAfterMs && jobs.all.some(({ phase, type }) => type === "FirmwareUpdate" && phase === "running"))
+        addMembers(docs, inventory, [{ Id: "new", Name: "Software Inventory", Status: { Health: "OK", State: "Updating" } }]);
       jobs.addDocuments(docs);
       bios.addDocuments(docs);
     },

@@ -61,12 +61,14 @@ export function addMembers(docs: Documents, collection: string, members: readonl
 /** iDRAC9 5.00 deletes a finished task after this long. Its job stays. */
 const taskKeptMs = 10 * 60_000;
 
-export function createLabJobs({ handsOver, tracking }: FirmwareStyle, paths: Paths, clock: Clock): LabJobs {
+export function createLabJobs({ cancelsAfterMs, handsOver, tracking }: FirmwareStyle, paths: Paths, clock: Clock): LabJobs {
   const all: LabJob[] = [];
   const taskPath = ({ id }: LabJob): string => paths.at("TaskService", "Tasks", id);
   const monitorPath = ({ id }: LabJob): string => paths.at("TaskService", "TaskMonitors", id);
   const percentOf = ({ endedAt, phase }: LabJob): number => (endedAt !== undefined ? 100 : phase === "running" ? 50 : 0);
   const isHandedOver = ({ phase, type }: LabJob): boolean => handsOver === true && type === "FirmwareUpdate" && phase !== "downloading";
+  const isCancelled = ({ endedAt = clock.now(), startedAt }: LabJob): boolean =>
+    cancelsAfterMs !== undefined && endedAt - startedAt > cancelsAfterMs;
   const serviceJobId = ({ id }: LabJob): string => `JobR${id}-Update`;
   const jobDocument = (job: LabJob): Document => ({
     Id: job.id,
@@ -90,6 +92,7 @@ export function createLabJobs({ handsOver, tracking }: FirmwareStyle, paths: Pat
     StartTime: new Date(job.startedAt).toISOString(),
     Messages: [{ Message: phases[job.phase].message, MessageId: phases[job.phase].id }],
     ...(tracking === "job" ? { Oem: { Dell: jobDocument(job) } } : { Payload: { TargetUri: job.uri }, TaskMonitor: monitorPath(job) }),
+    ...(isCancelled(job) && { TaskState: "Cancelled", TaskStatus: "Warning" }),
     ...(isHandedOver(job) && {
       TaskState: "Completed",
       TaskStatus: "OK",

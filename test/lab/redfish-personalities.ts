@@ -42,6 +42,12 @@ export interface Personality {
   readonly light: "LocationIndicatorActive" | "IndicatorLED";
   readonly log: { readonly owner: "system" | "manager"; readonly id: string; readonly inline: boolean };
   readonly expand: boolean;
+  /** The system reads Off as soon as ForceOff is accepted, and only the chassis follows the power (x86-power-control). */
+  readonly offAtRequest?: true;
+  /** While it is busy, it refuses On with 503 and this `Retry-After`. */
+  readonly notReadySeconds?: number;
+  /** It verifies the receiver of its events, unless the subscription has `VerifyCertificate: false`. */
+  readonly verifiesReceiver?: true;
   /** The event types that it offers, the properties that a subscription must not have, and whether a restart forgets them. */
   readonly events?: { readonly types?: readonly string[]; readonly refuses?: readonly string[]; readonly forgets?: true };
 }
@@ -205,6 +211,9 @@ export const personalities = {
     light: "LocationIndicatorActive",
     log: { owner: "system", id: "EventLog", inline: true },
     events: { refuses: ["EventTypes"], forgets: true },
+    offAtRequest: true,
+    notReadySeconds: 10,
+    verifiesReceiver: true,
     expand: true,
   },
   /** MegaRAC SP-X, as on Gigabyte and ASRock Rack boards. */

@@ -8,6 +8,8 @@ import type { Personality } from "./redfish-personalities.ts";
 /** What the BMC itself keeps beside the host: the light, tasks, sessions. */
 export interface BmcState {
   lit: boolean;
+  /** How often the host had been powered on when ForceOff was last accepted. */
+  forcedAtStart?: number;
   /** What was taken out last. */
   ejected: string | undefined;
   /** Tasks by the path of their monitor: how often that still answers 202, and what is done then. */
@@ -139,6 +141,10 @@ export function documents(host: Host, personality: Personality, state: BmcState)
     "@odata.type": "#Chassis.v1_19_0.Chassis",
     [personality.meter]: ref(at("Chassis", personality.ids.chassis, personality.meter)),
     ...parts.chassis,
+    ...(personality.offAtRequest && {
+      ChassisType: "RackMount",
+      PowerState: host.reportedPower() === "off" && !host.faults.chassisStaysOn ? "Off" : "On",
+    }),
   });
   const meter = at("Chassis", personality.ids.chassis, personality.meter);
   if (personality.meter === "Power")
@@ -201,7 +207,7 @@ function systemOf(host: Host, personality: Personality, state: BmcState, identit
     ...(personality.serviceTag && { SKU: identity.serial, SerialNumber: boardSerialOf(identity.serial) }),
     Manufacturer: personality.manufacturer,
     Model: identity.model,
-    PowerState: power,
+    PowerState: personality.offAtRequest && state.forcedAtStart === host.count.on ? "Off" : power,
     ...(personality.proof === "LastResetTime" ? { LastResetTime: new Date(host.lastReset()).toISOString() } : {}),
     ...(personality.progress === "BootProgress"
       ? { BootProgress: { LastState: stage, ...(personality.proof === "LastBootTimeSeconds" ? { LastBootTimeSeconds: 90 + starts } : {}) } }

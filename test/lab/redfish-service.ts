@@ -110,8 +110,13 @@ export function createRedfishService(options: {
     if (!personality.resetTypes.includes(type)) {
       return error(400, "Base.1.8.ActionParameterValueNotInList", `The value ${type} is not in the list of acceptable values.`, [type]);
     }
+    if (host.faults.bmcBusy && type === "On" && personality.notReadySeconds) {
+      const notReady = error(503, "Base.1.19.ServiceTemporarilyUnavailable", "The service is temporarily unavailable.");
+      return { ...notReady, headers: { "Retry-After": String(personality.notReadySeconds) } };
+    }
     if (host.faults.bmcBusy) return error(409, "Base.1.18.ActionParameterValueConflict", "The value conflicts with the present state.");
     const action = type === "PushPowerButton" ? (host.power() === "off" ? "on" : "graceful-off") : actions[type];
+    if (action === "force-off") state.forcedAtStart = host.count.on;
     const done = action ? host.press(action, "redfish") : "done";
     const refusal = personality.already ?? (host.faults.refusesAlready ? personalities.dell.already : undefined);
     if (done === "already" && refusal) return error(refusal.status, refusal.id, refusal.message);

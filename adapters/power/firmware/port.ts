@@ -75,6 +75,8 @@ export type FirmwareTask = TaskRef & {
   readonly state: "running" | "staged" | "done" | "failed";
   /** With `running`: nothing is being written yet. That blocks no power cut, but an update still waits for the task. */
   readonly isQueued?: true;
+  /** With `failed`: the BMC only stopped tracking the flash, which has ended since and may have succeeded. */
+  readonly isAbandoned?: true;
   readonly percent?: number;
   /** The state and the last message as the BMC gave them, for evidence. */
   readonly raw: string;

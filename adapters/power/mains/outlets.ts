@@ -2,6 +2,7 @@ import { admit, type Clock, DeviceError, milliseconds, type Permit, raceAbort } 
 import { Secret } from "../../values.ts";
 import type { Misfit } from "../driver.ts";
 import { createGovernor, type Governor } from "../governor.ts";
+import { retryPauseAfter } from "../password.ts";
 import type { Receipt } from "../port.ts";
 import { type OutletDriver, type Shared, wrongLogin } from "./driver.ts";
 import { type AnyOutlet, deviceOf, outletDrivers, outletName, outletPort } from "./drivers.ts";
@@ -17,8 +18,10 @@ export interface OpenOutlet extends Outlet {
 
 /** One user and secret at one device. */
 interface Login extends Shared {
-  /** A `rejected` login is not sent again, because devices block whoever keeps trying. */
+  /** A `rejected` login is sent again only after a pause, because devices block whoever keeps trying. */
   is: "unproven" | "accepted" | "rejected";
+  rejections: number;
+  retryAt: number;
   /** Present if it has a secret, and its driver cannot recognize a rejection. */
   readonly pause: LoginPause | undefined;
 }
@@ -48,7 +51,7 @@ export function createOutlets(options: {
     const spacingMs = settings.spacing === undefined ? 0 : milliseconds(settings.spacing);
     const device = devices.get(key) ?? { governor: createGovernor({ machine: where, clock, spacingMs }), logins: new Map() };
     devices.set(key, device);
-    return openOutlet(machine, settings, device, loginAt(device, settings, clock), timeoutMs);
+    return openOutlet(machine, settings, device, loginAt(device, settings, clock), clock, timeoutMs);
   };
 }
 
@@ -58,12 +61,26 @@ function loginAt({ logins }: Device, settings: AnyOutlet, clock: Clock): Login {
   const given = all.filter(([key, value]) => value instanceof Secret || key === "user" || key === "auth");
   const key = JSON.stringify(given.map(([key, value]) => [key, value instanceof Secret ? value.reveal() : value]));
   const pause = driver.hidesRejections && given.some(([, value]) => value instanceof Secret) ? createLoginPause(clock) : undefined;
-  const login = logins.get(key) ?? { is: "unproven", pause, forbidden: new Set(), meters: new Map() };
+  const login = logins.get(key) ?? { is: "unproven", rejections: 0, retryAt: 0, pause, forbidden: new Set(), meters: new Map() };
   logins.set(key, login);
   return login;
 }
 
-function openOutlet(machine: string, settings: AnyOutlet, device: Device, login: Login, timeoutMs: number | undefined): OpenOutlet {
+/** A device that restarts, a damaged datagram and a missing right look like a wrong secret. So one that has worked gets a second try at once. */
+function noteRejection(login: Login, clock: Clock): void {
+  login.rejections = login.is === "rejected" ? login.rejections + 1 : 1;
+  login.retryAt = clock.mono() + retryPauseAfter(login.rejections);
+  login.is = login.is === "accepted" ? "unproven" : "rejected";
+}
+
+function openOutlet(
+  machine: string,
+  settings: AnyOutlet,
+  device: Device,
+  login: Login,
+  clock: Clock,
+  timeoutMs: number | undefined,
+): OpenOutlet {
   const target = outletName(settings);
   const driver: OutletDriver = outletDrivers[settings.kind];
   const relay = driver.open({ ...settings, port: outletPort(settings) }, { target, timeoutMs }, login);
@@ -72,12 +89,12 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, login:
     device.governor.turn(
       operation,
       async () => {
-        if (login.is === "rejected") throw wrongLogin(target, operation, "the device previously rejected this login");
+        if (login.is === "rejected" && clock.mono() < login.retryAt)
+          throw wrongLogin(target, operation, "the device previously rejected this login");
         try {
           return await work();
         } catch (error) {
-          // A device that restarts, a damaged datagram and a missing right look like a wrong secret. So one that has worked gets a second try.
-          if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") login.is = login.is === "accepted" ? "unproven" : "rejected";
+          if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") noteRejection(login, clock);
           throw error;
         }
       },

@@ -4,8 +4,10 @@ import { type Capability, noMains, type Power, type PowerStatus, type Powers } f
 import { unsupportedPower } from "../unsupported.ts";
 import type { Mains, Outlet } from "./port.ts";
 
-/** A BMC counts as silent after this long. A driver may try for longer than the step that asks can wait. */
+/** After this long the outlets are read too. A BMC whose last reading has failed gets no more time, so that the outlets can take over. */
 const silentMs = 10_000;
+/** Any other BMC may be slow and have other readers. Its power state takes one or two requests, and its activity a dozen. */
+const slowMs = { state: 30_000, activity: 120_000 };
 /** A BMC that was silent the last time gets only this long before the outlets are read, because the gate of an act cannot wait. */
 const stillSilentMs = 1000;
 /** After a read has timed out, further reads fail at once for this long. Otherwise planning `revive` would wait a dozen times. */
@@ -19,6 +21,8 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
   const { clock, inventory, mains } = sources;
   /** The machines whose BMC has not answered since it was last asked. Outlets must not overrule a BMC that is only slow. */
   const silent = new Set<string>();
+  /** The machines whose last power reading has failed. */
+  const failed = new Set<string>();
   const failFast = createFailFast(clock);
   return {
     of(machine, why) {
@@ -27,17 +31,22 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
       if (why !== "bmc-only" && !inventory.machine(machine).bmc) return powerOfOutlets(machine, outlets);
       const power = powers.of(machine, why);
       const withTimeout =
-        <Answer>(read: (signal: AbortSignal) => Promise<Answer>) =>
+        <Answer>(read: (signal: AbortSignal) => Promise<Answer>, ms: number) =>
         (signal?: AbortSignal) =>
-          withBmcTimeout(machine, read, clock, signal);
+          withBmcTimeout(machine, read, clock, failed.has(machine) ? silentMs : ms, signal);
       const ask = async (signal?: AbortSignal) => {
-        const status = await power.state(signal);
+        const status = await power.state(signal).catch((error: unknown) => {
+          if (!signal?.aborted) failed.add(machine);
+          throw error;
+        });
+        failed.delete(machine);
         silent.delete(machine);
         return status;
       };
       const ofBmc = (signal?: AbortSignal) =>
-        failFast(machine, withTimeout(ask), signal).catch((error: unknown) => {
+        failFast(machine, withTimeout(ask, slowMs.state), signal).catch((error: unknown) => {
           silent.add(machine);
+          if (!signal?.aborted) failed.add(machine);
           throw error;
         });
       const ofBoth = async (signal?: AbortSignal) => {
@@ -53,7 +62,8 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
         state: why === "bmc-only" ? ofBmc : ofBoth,
         identity: (signal) => failFast(machine, (signal) => power.identity(signal), signal),
         // A BMC that flashes may be slow, so the guard `firmware` sets its own timeout.
-        activity: why === "bmc-only" ? (signal) => power.activity(signal) : withTimeout((signal) => power.activity(signal)),
+        activity:
+          why === "bmc-only" ? (signal) => power.activity(signal) : withTimeout((signal) => power.activity(signal), slowMs.activity),
       };
     },
   };
@@ -76,11 +86,17 @@ function createFailFast(clock: Clock) {
   };
 }
 
-function withBmcTimeout<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
+function withBmcTimeout<Answer>(
+  machine: string,
+  read: (signal: AbortSignal) => Promise<Answer>,
+  clock: Clock,
+  ms: number,
+  signal?: AbortSignal,
+) {
   const about = { target: machine, operation: "ask its BMC", effect: "none" } as const;
-  const late = () => new DeviceError("LO_BMC_TIMEOUT", about, `no answer in ${silentMs / 1000} s`);
+  const late = () => new DeviceError("LO_BMC_TIMEOUT", about, `no answer in ${ms / 1000} s`);
   // The driver reports the caller's abort itself, as a `DeviceError`.
-  return withDeadline(clock, silentMs, (limit) => read(signal ? AbortSignal.any([signal, limit]) : limit), { late });
+  return withDeadline(clock, ms, (limit) => read(signal ? AbortSignal.any([signal, limit]) : limit), { late });
 }
 
 /** Throws if an outlet does not answer and no other is on. */

@@ -1,13 +1,11 @@
 import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
-import type { Life } from "../driver.ts";
 import type { BootTarget, Receipt } from "../port.ts";
 import type { Action, Service } from "./discovery.ts";
-import { readPower } from "./front-panel.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
 import type { Writing } from "./media.ts";
 import { follow } from "./outcome.ts";
 import { setOverride } from "./override.ts";
-import { accepted, type Reply } from "./reply.ts";
+import { accepted, isUnavailable, type Reply } from "./reply.ts";
 import type { Session } from "./session.ts";
 
 /** The reset types to assume if the service does not list its own (DSP0268). */
@@ -31,8 +29,8 @@ export interface Acts {
 }
 
 /** Creates the acts for one session. */
-export function createActs(options: { machine: string; session: Session; clock: Clock; expect: Expected; life: Life | undefined }): Acts {
-  const { machine, session, clock, expect, life } = options;
+export function createActs(options: { machine: string; session: Session; clock: Clock; expect: Expected }): Acts {
+  const { machine, session, clock, expect } = options;
 
   const act = async (permit: Permit, verb: ActVerb, work: (context: Context) => Promise<Receipt>): Promise<Receipt> => {
     admit(permit, machine, verb);
@@ -47,7 +45,9 @@ export function createActs(options: { machine: string; session: Session; clock: 
     client.change({ method: "POST", path, body: { ResetType: type }, gate: () => permit.gate(), signal: permit.signal });
 
   const finish = async (permit: Permit, verb: ActVerb, { client }: Context, reply: Reply): Promise<Receipt> => {
-    accepted(reply, { target: machine, operation: verb, changes: true });
+    // A BMC that is still starting refuses On like this. Even if it has acted, a second On does no harm.
+    const isNotReady = verb === "power-on" && isUnavailable(reply);
+    accepted(reply, { target: machine, operation: verb, changes: !isNotReady });
     return { did: "sent", answer: await follow(reply, { machine, operation: verb, client, clock, signal: permit.signal }) };
   };
 
@@ -55,7 +55,7 @@ export function createActs(options: { machine: string; session: Session; clock: 
     press: (permit, verb, preferred, until) =>
       act(permit, verb, async (context) => {
         const { client, service } = context;
-        const { state: proven, seems: state = proven, raw } = await readPower(context, life, permit.signal);
+        const { state: proven, seems: state = proven, raw } = await session.power(context, permit.signal);
         if (state === until) return { did: "already", answer: `PowerState ${raw}` };
         if (verb === "reset" && state === "off") {
           throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: verb, effect: "none" }, "the machine is off", {
@@ -66,7 +66,7 @@ export function createActs(options: { machine: string; session: Session; clock: 
         if (service.reset === undefined || type === undefined) throw unsupported(machine, verb, preferred(service), service.reset);
         const reply = await post(permit, context, service.reset.target, type);
         if (until !== undefined && (reply.status === 409 || reply.status === 400)) {
-          const now = await readPower({ ...context, system: (await client.get(service.system, permit.signal)).body }, life, permit.signal);
+          const now = await session.power({ ...context, system: (await client.get(service.system, permit.signal)).body }, permit.signal);
           if (now.state === until) return { did: "already", answer: reply.summary };
         }
         return finish(permit, verb, context, reply);

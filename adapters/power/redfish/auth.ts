@@ -82,7 +82,8 @@ export function createAuth(options: {
     const reply = await post(http, path ?? "/redfish/v1/SessionService/Sessions", signal);
     const token = reply.header("x-auth-token");
     if (reply.status < 300 && token !== undefined) {
-      session = { token, location: pathOf(reply.header("location")) };
+      // Cisco names the session only in the body.
+      session = { token, location: pathOf(reply.header("location")) ?? link(reply.body) };
       hadSession = true;
       password.accepted();
       return;

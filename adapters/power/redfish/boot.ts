@@ -1,4 +1,4 @@
-import { UnsupportedError } from "#events";
+import { isSameJson, UnsupportedError } from "#events";
 import { at, type Fields, fields, link, text, texts } from "../fields.ts";
 import type { BootOverride, BootTarget } from "../port.ts";
 import type { Quirks } from "./vendors.ts";
@@ -95,4 +95,17 @@ export function planBoot(options: {
     if (quirks.bootSendAll || at(inSettings ? settingsBoot : boot, name) !== value) split[inSettings ? "settings" : "system"][name] = value;
   }
   return split;
+}
+
+/**
+ * The forms in which to write a system's boot properties, while the BMC answers 400. ASRock Rack needs Enabled, Target and Mode together
+ * (Ironic bug 2073518). iLO refuses Disabled together with None (github.com/ironcore-dev/metal-operator/issues/998).
+ */
+export function bootForms(options: Parameters<typeof planBoot>[0]): Fields[] {
+  const { quirks, target } = options;
+  const changes = planBoot(options).system;
+  const forms = [changes, planBoot({ ...options, quirks: { ...quirks, bootSendAll: true } }).system];
+  // Enabled alone would arm the old target, so it can only clear. Firmware that needs all properties would lose its boot mode.
+  if (target === "none" && !quirks.bootSendAll && Object.hasOwn(changes, enabledName)) forms.push({ [enabledName]: "Disabled" });
+  return forms.filter((form, index) => index === forms.findIndex((other) => isSameJson(form, other)));
 }

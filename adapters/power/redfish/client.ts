@@ -4,7 +4,7 @@ import type { Governor } from "../governor.ts";
 import { brokeOff, type Upload } from "../http.ts";
 import type { Auth } from "./auth.ts";
 import type { Http } from "./http.ts";
-import { accepted, isUnauthorized, maxWaits, objectOf, type Reply, waitIfAsked } from "./reply.ts";
+import { accepted, isPartialResource, isUnauthorized, maxWaits, objectOf, type Reply, waitIfAsked } from "./reply.ts";
 
 /** A request that changes something. `gate` is the permit's gate, awaited immediately before the request is sent. */
 interface Change {
@@ -92,7 +92,8 @@ export function createClient(
     machine,
     async get(path, signal, maxBytes) {
       const about = { target: machine, operation: `GET ${path}` };
-      const reply = accepted(await poll(path, signal, maxBytes), { ...about, changes: false });
+      const reply = await poll(path, signal, maxBytes);
+      if (!isPartialResource(reply)) accepted(reply, { ...about, changes: false });
       return { body: objectOf(reply, about), reply };
     },
     poll,

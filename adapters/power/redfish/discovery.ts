@@ -7,7 +7,7 @@ import { type OptionalReads, optional } from "./optional.ts";
 import { idOf, isSamePath } from "./paths.ts";
 import { type Picked, pickSystem } from "./systems.ts";
 import type { Quirks } from "./vendors.ts";
-import { idsIn, quirksFor, unnamedVendor } from "./vendors.ts";
+import { idsIn, openbmc, quirksFor, unnamedVendor } from "./vendors.ts";
 
 /** An action: where to POST, and the allowed values of its type (`undefined`: not listed). */
 export interface Action {
@@ -18,6 +18,8 @@ export interface Action {
 /** Where the BMC keeps the resources of one machine. Found by following links; ids and paths are never guessed. */
 export interface Service extends Pick<Picked, "others" | "neighbours"> {
   readonly quirks: Quirks;
+  /** The BMC runs OpenBMC, perhaps under a vendor's name and with that vendor's quirks. */
+  readonly isOpenBmc: boolean;
   readonly system: string;
   readonly manager: string | undefined;
   /** The first chassis of the system. `chassisOf` finds all. */
@@ -41,7 +43,7 @@ export interface Service extends Pick<Picked, "others" | "neighbours"> {
   readonly expand: string;
   /** The system as read at discovery. It shows which properties exist, not their current values. */
   readonly shape: Fields;
-  /** An optional resource has failed in a way that may pass. */
+  /** An optional resource, or a part of the system, has failed in a way that may pass. */
   readonly isPartial: boolean;
 }
 
@@ -76,6 +78,7 @@ export async function discover(machine: string, client: Client, expect: Expected
   const managerReset = await action(manager, "#Manager.Reset", read);
   return {
     quirks: quirksFor(names.filter((name) => name !== undefined)),
+    isOpenBmc: names.some((name) => openbmc.names.test(name ?? "")),
     system: path,
     others,
     neighbours,
@@ -94,7 +97,7 @@ export async function discover(machine: string, client: Client, expect: Expected
     managerReset,
     expand: at(root, "ProtocolFeaturesSupported", "ExpandQuery", "Levels") === true ? "$expand=.($levels=1)" : "",
     shape,
-    isPartial: read.isIncomplete(),
+    isPartial: read.isIncomplete() || Object.hasOwn(shape, "error"),
   };
 }
 

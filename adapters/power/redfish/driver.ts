@@ -51,6 +51,7 @@ export const redfish = powerDriver({
           ...httpDeviceOf(machine.name, bmc, options),
           auth,
           expect: { uuid: machine.uuid, serial: machine.serial, system },
+          machineClock: options.machineClock,
           downloads: options.downloads,
           life: lifeOf(machine, options.os),
           ...(machine.bootTime && { bootMs: milliseconds(machine.bootTime) }),

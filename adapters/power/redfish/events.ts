@@ -29,14 +29,19 @@ export function createEvents(machine: string, session: Session, expect: Expected
       const off = quirks.enableEvents ?? "Set ServiceEnabled of its EventService to true";
       return { subscriptions, ...(at(body, "ServiceEnabled") === false && { off }) };
     },
-    async subscribe(Destination, signal) {
+    async subscribe(Destination, signal, receiver) {
       const { body, collection, quirks } = await readService(signal);
       await checkIdentity("subscribe", signal);
       const offered = texts(body, "EventTypesForSubscription").filter((type) => ["Alert", "StatusChange"].includes(type));
-      // Nothing optional is sent: iLO refuses DeliveryRetryPolicy, and others refuse an empty RegistryPrefixes.
+      // Little that is optional is sent: iLO refuses DeliveryRetryPolicy, and others refuse an empty RegistryPrefixes.
       const plain = { Destination, Protocol: "Redfish", Context: "Lightsout" };
       const typed = { ...plain, EventTypes: quirks.eventTypes ?? (offered.length > 0 ? offered : ["Alert"]) };
-      const post = (form: Fields) => reads.change({ method: "POST", path: collection, body: form, signal });
+      const send = (form: Fields): Promise<Reply> => reads.change({ method: "POST", path: collection, body: form, signal });
+      // OpenBMC verifies the receiver unless it is told not to. Older services refuse the property.
+      const post = async (form: Fields): Promise<Reply> => {
+        const unverified = receiver?.selfSigned ? await send({ ...form, VerifyCertificate: false }) : undefined;
+        return unverified && unverified.status !== 400 ? unverified : send(form);
+      };
       // Services before Redfish 1.6 demand EventTypes, and some later ones refuse it (github.com/stmcginnis/gofish/pull/241).
       const [likely, other] = quirks.eventTypes || offered.length > 0 ? [typed, plain] : [plain, typed];
       const first = await post(likely);

@@ -37,6 +37,12 @@ export function contradiction(system: Fields, expect: Expected): { matched: numb
   return { matched };
 }
 
+/** Whether an identity is expected, but the system neither confirms nor contradicts it. */
+export function isUncheckable(system: Fields, expect: Expected): boolean {
+  const { matched, why } = contradiction(system, expect);
+  return (expect.uuid ?? expect.serial) !== undefined && matched === 0 && why === undefined;
+}
+
 /** Throws `LO_BMC_IDENTITY` (effect none) if `system` is not the expected machine. */
 export function assertIdentity(machine: string, operation: string, system: Fields, expect: Expected): void {
   const { why } = contradiction(system, expect);

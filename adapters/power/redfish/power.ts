@@ -1,4 +1,4 @@
-import { at, fields, text } from "../fields.ts";
+import { at, type Fields, fields, text } from "../fields.ts";
 import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
@@ -10,7 +10,6 @@ import type { Service } from "./discovery.ts";
 import { readDrives } from "./drives.ts";
 import { createEvents } from "./events.ts";
 import { createFirmware } from "./firmware/firmware.ts";
-import { readPower } from "./front-panel.ts";
 import { createHealth } from "./health.ts";
 import { hasIdentity, identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
@@ -21,6 +20,7 @@ import { idOf } from "./paths.ts";
 import { createProgress } from "./progress.ts";
 import { readActivity, readGpus } from "./readings.ts";
 import { recordService } from "./record.ts";
+import { requireProperty } from "./reply.ts";
 import { createRestart } from "./restart.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 import { createMeter, mayHaveMeter } from "./watts.ts";
@@ -32,10 +32,16 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
   const session = createSession(options, (system, { quirks }) => progress.saw(system, quirks));
   const { extras, reads } = session;
   const meter = createMeter(extras, clock);
-  const acts = createActs({ machine, session, clock, expect, life });
+  const acts = createActs({ machine, session, clock, expect });
   const serial = createConsole(options, session);
   const restart = createRestart(options, session, (client, reading, signal) => readActivity(client, reading, progress, signal));
   const light = createLight({ machine, client: reads, clock });
+
+  const systemWith = async (property: string, signal?: AbortSignal): Promise<Fields> => {
+    const { reply, system } = await session.system(reads, signal);
+    requireProperty(reply, property, machine);
+    return system;
+  };
 
   const power: Power & SelfDescribing = {
     machine,
@@ -49,7 +55,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     },
     async state(signal) {
       const { service, system } = await session.system(reads, signal);
-      return readPower({ client: reads, service, system }, life, signal);
+      return session.power({ client: reads, service, system }, signal);
     },
     // PushPowerButton is never used to power on, because it toggles the power.
     on: (permit) => acts.press(permit, "power-on", () => ["On", "ForceOn"], "on"),
@@ -64,7 +70,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       return checkOverride({ machine, client: reads, service, system }, target, uri, signal);
     },
     async bootOverride(signal) {
-      const { system } = await session.system(reads, signal);
+      const system = await systemWith("Boot", signal);
       return (await readOverride(reads, system, signal)).override;
     },
     async identity(signal) {
@@ -75,7 +81,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       return identityOf(system, manager, service.neighbours);
     },
     async lastReset(signal) {
-      return text((await session.system(reads, signal)).system, "LastResetTime");
+      return text(await systemWith("LastResetTime", signal), "LastResetTime");
     },
     bootSignals: async ({ withLog }, signal) =>
       readBootSignals(extras, { ...(await session.system(reads, signal)), machine, withLog }, signal),

@@ -66,6 +66,23 @@ const temporary = new Set([
 export const isPassing = (reply: Reply): boolean =>
   reply.status === 503 || reply.status === 429 || hasNoFreeSession(reply) || notesOf(reply.body).some(({ key }) => temporary.has(key));
 
+/** Whether the BMC says that it is not ready yet, unlike the bare 503 of a proxy that may have passed the request on. */
+export const isUnavailable = (reply: Reply): boolean =>
+  reply.status === 503 &&
+  (reply.header("retry-after") !== undefined || notesOf(reply.body).some(({ key }) => key === "ServiceTemporarilyUnavailable"));
+
+/**
+ * Whether an error still has the identity and the power state. OpenBMC answers like this when one of the services behind a resource fails
+ * (github.com/openbmc/bmcweb/issues/98).
+ */
+export const isPartialResource = ({ body, status }: Reply): boolean =>
+  status === 500 && text(body, "PowerState") !== undefined && (text(body, "UUID") ?? text(body, "SerialNumber")) !== undefined;
+
+/** Throws the BMC's error if a partial resource lacks this property, because its absence then means nothing. */
+export function requireProperty(reply: Reply, property: string, target: string): void {
+  if (at(reply.body, property) === undefined) accepted(reply, { target, operation: `read ${property}`, changes: false });
+}
+
 /** Whether a response refuses the login or the session. */
 export const isUnauthorized = (reply: Reply): boolean => reply.status === 401 && !isPassing(reply);
 

@@ -1,3 +1,5 @@
+import { isIP } from "node:net";
+import { DeviceError } from "#events";
 import { at, fields, text } from "../fields.ts";
 import type { TlsCheck } from "../tls.ts";
 import { createHttp } from "./http.ts";
@@ -12,7 +14,7 @@ export interface RedfishRoot {
 
 /**
  * Reads the service root without a login. Returns `undefined` if the server is not a Redfish service. Rejects with a `DeviceError` if
- * nothing responds.
+ * nothing responds, and with `LO_BMC_REFUSED` if the server seems to refuse its host name.
  */
 export async function probeRedfish(options: {
   target: string;
@@ -28,6 +30,12 @@ export async function probeRedfish(options: {
     const first = await read("/redfish/v1/");
     // PiKVM redirects to the path without its last slash.
     const { body, status } = first.status === 308 ? await read("/redfish/v1") : first;
+    // github.com/dell/iDRAC-Redfish-Scripting/issues/303
+    if (status === 400 && isIP(target) === 0) {
+      throw new DeviceError("LO_BMC_REFUSED", { target, operation: "GET /redfish/v1/", effect: "none" }, "the device answered 400", {
+        hint: "Use the BMC's IP address. An iDRAC9 refuses a host name that is not set as its DNS name",
+      });
+    }
     if (status >= 300 || at(body, "Systems") === undefined) return undefined;
     const names = [text(body, "Vendor") ?? Object.keys(fields(body, "Oem"))[0] ?? unnamedVendor(fields(body)), text(body, "Product")];
     return { version: text(body, "RedfishVersion") ?? "of an unknown version", maker: names.filter(Boolean).join(" ") };

@@ -1,26 +1,28 @@
 import { DeviceError } from "#events";
-import type { Life } from "../driver.ts";
+import type { DriverOptions, Life } from "../driver.ts";
 import type { Fields } from "../fields.ts";
 import type { Downloads } from "../firmware/downloads.ts";
 import { createGovernor } from "../governor.ts";
 import type { HttpDevice } from "../http.ts";
 import { createPassword, type PasswordSource } from "../password.ts";
-import type { Power } from "../port.ts";
+import type { Power, PowerStatus } from "../port.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
+import { createChassisCheck } from "./chassis-power.ts";
 import { type Client, createClient } from "./client.ts";
 import type { Service } from "./discovery.ts";
 import { createDiscoveryCache } from "./discovery-cache.ts";
+import { readPower } from "./front-panel.ts";
 import { createHttp } from "./http.ts";
-import type { Expected } from "./identity.ts";
-import type { Reply } from "./reply.ts";
+import { type Expected, isUncheckable } from "./identity.ts";
+import { accepted, isPartialResource, type Reply } from "./reply.ts";
 
 /** Everything needed to talk to one machine's BMC. */
-export interface RedfishOptions extends HttpDevice {
+export interface RedfishOptions extends HttpDevice, Pick<DriverOptions, "machineClock"> {
   /** Default `auto`. */
   readonly auth?: RedfishAuth;
   /** The expected identity. A BMC that reports another one is refused. */
   readonly expect: Expected;
-  /** Asked where the BMC reads the power from an LED, or reports that the machine is in its firmware. */
+  /** Asked where the BMC reads the power from an LED, contradicts itself, or reports that the machine is in its firmware. */
   readonly life?: Life;
   /** How long a start of the machine may take. */
   readonly bootMs?: number;
@@ -49,6 +51,8 @@ export interface Session {
   lastService(): Service | undefined;
   /** The current system resource. */
   system(client: Client, signal?: AbortSignal): Promise<{ service: Service; system: Fields; reply: Reply }>;
+  /** The power state of a system that was just read, checked against the other sources that this BMC needs. */
+  power(reading: Parameters<typeof readPower>[0], signal?: AbortSignal): Promise<PowerStatus>;
   close(): Promise<void>;
 }
 
@@ -67,6 +71,7 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
   const http = open();
   const reads = createClient({ machine, http, auth, governor, clock });
   const discovery = createDiscoveryCache(machine, expect, clock);
+  const checkChassis = createChassisCheck(options.machineClock ?? clock, options.life);
   let closed = false;
 
   const assertOpen = () => {
@@ -94,6 +99,9 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
       const found = await service(client, signal);
       try {
         const { body, reply } = await client.get(found.system, signal);
+        // A system that comes with an error may lack the very value that identifies the machine.
+        if (isPartialResource(reply) && isUncheckable(body, expect))
+          accepted(reply, { target: machine, operation: `GET ${found.system}`, changes: false });
         password.accepted();
         discovery.systemAnswered();
         saw(body, found);
@@ -103,6 +111,10 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
         if (!signal?.aborted) discovery.systemFailed(error);
         throw error;
       }
+    },
+    async power(reading, signal) {
+      const status = await readPower(reading, options.life, signal);
+      return checkChassis(status, reading.client, reading.service, signal);
     },
     async close() {
       if (closed) return;

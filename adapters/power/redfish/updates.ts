@@ -5,6 +5,7 @@ import type { Service } from "./discovery.ts";
 import { listTasks, type TaskSource } from "./firmware/task-list.ts";
 import { hasState, updateWords } from "./firmware/task-state.ts";
 import { optional } from "./optional.ts";
+import { createResources } from "./resources.ts";
 
 /** The names of the firmware updates that are running, or staged for the next boot. */
 export interface Updates {
@@ -22,6 +23,7 @@ export async function readUpdates(client: Client, service: Service, system: Fiel
   const source: TaskSource = {
     isQuick: true,
     one: read.one,
+    inventory: createResources(client, service.expand, signal),
     async members(path) {
       const { members } = await read.listed(service.expand ? `${path}?${service.expand}` : path);
       const found = members.filter(hasState).map((member) => fields(member));

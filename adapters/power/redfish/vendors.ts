@@ -183,7 +183,7 @@ const lenovo: Quirks = {
  * - There is no UefiHttp override target.
  * - Firmware of 2020 forgets event subscriptions when the BMC restarts (github.com/openbmc/bmcweb/issues/164).
  */
-const openbmc: Quirks = {
+export const openbmc: Quirks = {
   vendor: "openbmc",
   firmware: openbmcFirmware,
   names: /^openbmc/i,

@@ -22,6 +22,8 @@ export interface Subscribed {
   readonly machine: string;
   /** Requests for the destination with this digest, after which the BMC has listed no subscription. */
   readonly unlisted?: { readonly digest: string; readonly count: number } | undefined;
+  /** The last subscription asked the BMC not to verify the receiver. */
+  readonly askedNotToVerify?: boolean;
   /** Why the last check failed. */
   readonly trouble?: string | undefined;
 }

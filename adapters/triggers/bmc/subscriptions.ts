@@ -116,14 +116,20 @@ export const undeliverable = (machine: string, { verifies }: Subscription, selfS
 const failure = (message: string, hint: string) => new LightsoutError("LO_BMC_EVENTS", message, { hint });
 
 /** Removes before it creates, and reads both back. Returns the subscription that is left. */
-async function correct(machine: string, events: BmcEvents, { destinations, isLeftAlone, runtime }: KeeperOptions, signal: AbortSignal) {
+async function correct(machine: string, events: BmcEvents, options: KeeperOptions, signal: AbortSignal) {
+  const { destinations, isLeftAlone, runtime } = options;
   const destination = destinations.of(machine);
   const list = async () => {
     const { subscriptions, off } = await events.subscriptions(signal);
     if (off !== undefined && destination) throw failure(`events are turned off at the BMC of ${machine}`, off);
     return destinations.sort(machine, subscriptions);
   };
-  const { kept, surplus } = await list();
+  let { kept, surplus } = await list();
+  // A subscription from an earlier version or certificate is replaced once, because the BMC may insist on verifying.
+  if (kept?.verifies && options.selfSigned && !(await recordOf(machine, runtime).get())?.askedNotToVerify) {
+    surplus = [...surplus, kept];
+    kept = undefined;
+  }
   for (const { active, id } of surplus) {
     if (await isLeftAlone(machine)) return "later";
     await events.unsubscribe(id, signal);
@@ -134,7 +140,7 @@ async function correct(machine: string, events: BmcEvents, { destinations, isLef
     throw failure(`the BMC of ${machine} still lists a subscription that it has deleted`, "Restart the BMC");
   if (kept || !destination) return kept;
   if (await isLeftAlone(machine)) return "later";
-  await subscribe(machine, events, destination, runtime, signal);
+  await subscribe(machine, events, destination, options, signal);
   const made = (await list()).kept;
   if (!made) throw notListed(machine);
   runtime.log.note("info", `subscribed to the events of ${machine}`);
@@ -152,15 +158,15 @@ async function subscribe(
   machine: string,
   events: BmcEvents,
   destination: string,
-  runtime: Pick<RuntimeContext, "store">,
+  { runtime, selfSigned }: KeeperOptions,
   signal: AbortSignal,
 ) {
   const [record, digest] = [recordOf(machine, runtime), stableId(destination)];
   const { unlisted } = (await record.get()) ?? {};
   const count = unlisted?.digest === digest ? unlisted.count : 0;
   if (count >= maxUnlisted) throw notListed(machine);
-  await record.set({ unlisted: { digest, count: count + 1 } });
-  await events.subscribe(destination, signal).catch(async (error: unknown) => {
+  await record.set({ unlisted: { digest, count: count + 1 }, askedNotToVerify: selfSigned });
+  await events.subscribe(destination, signal, { selfSigned }).catch(async (error: unknown) => {
     if (effectOf(error) === "none" || (error instanceof LightsoutError && error.code === "LO_BMC_BUSY")) await record.set({ unlisted });
     throw error;
   });

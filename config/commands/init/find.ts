@@ -87,15 +87,16 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
       hint: `Add the machine to the file manually, with its macs and bmc: { kind: ${kind} }`,
     });
   }
+  const refusals = new Map<string, Error>();
   const look = async (address: string, signal: AbortSignal): Promise<readonly Answer[]> =>
     // A PDU with only SNMP v2c does not answer without its community, so the kind that the person gave is trusted.
     kind !== undefined && "community" in driverOf(kind).keys
       ? [{ kind, address, port: asked.port ?? driverOf(kind).port, version: "over SNMP", locked: true }]
-      : probe(address, { ...asked, kinds, signal });
+      : probe(address, { ...asked, kinds, signal, onRefusal: (error) => refusals.set(address, error) });
   const addresses = [...new Set(given.map(readAddress))];
   const answers = await scan(addresses, look, clock);
   const absent = addresses.filter((_, index) => !answers[index]?.length);
-  if (absent[0] !== undefined && !asked.cluster) throw silence(absent[0], kinds);
+  if (absent[0] !== undefined && !asked.cluster) throw refusals.get(absent[0]) ?? silence(absent[0], kinds);
   const found = answers.flatMap((some) => choose(some, asked, draft, true) ?? []);
   return { found: bmcsFirst(found), silent: absent.map((address) => leftSilent(address, kinds)), together: true };
 }

@@ -2,6 +2,7 @@ import type { PowerDriver, Recognised } from "#adapters/power/driver.ts";
 import { type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
 import type { NativeOutletDriver, RecognisedOutlets } from "#adapters/power/mains/driver.ts";
 import { type NativeOutletKind, nativeOutletDrivers, nativeOutletKinds } from "#adapters/power/mains/drivers.ts";
+import { DeviceError } from "#events";
 
 export type Kind = BmcKind | NativeOutletKind;
 
@@ -41,14 +42,22 @@ export const speaks = ({ kind, maker, version }: Answer): string =>
 /** Finds out which of these protocols an address speaks, in their order. Tries all at the same time, without a login. Never rejects. */
 export async function probe(
   address: string,
-  options: { kinds: readonly Kind[]; port?: number | undefined; legacy?: boolean; signal: AbortSignal },
+  options: {
+    kinds: readonly Kind[];
+    port?: number | undefined;
+    legacy?: boolean;
+    signal: AbortSignal;
+    onRefusal?: (error: DeviceError) => void;
+  },
 ): Promise<readonly Answer[]> {
   const { kinds, legacy = false, signal } = options;
   const ask = async (kind: Kind, port: number): Promise<Answer | undefined> => {
     // No response and another protocol mean the same here.
     const found = await driverOf(kind)
       .probe({ host: address, port, legacy, signal })
-      .catch(() => undefined);
+      .catch((error: unknown): undefined => {
+        if (error instanceof DeviceError && error.code === "LO_BMC_REFUSED") options.onRefusal?.(error);
+      });
     return found && { port, ...found, kind, address };
   };
   const answers = kinds.map(async (kind) => {

@@ -84,6 +84,7 @@ export const recoveryTitles: TitleTable = {
     "what it is": "Identify the machine",
     "note when it began": "Record the start time",
     "note when it is asked to go off": "Record the shutdown time",
+    "check that its BMC confirms Off": "Check that the BMC confirms the power-off",
     "note when it was off": "Record the power-off time",
     "note when it was back": "Record the return time",
     "tell that it passed": "Publish the passed drill",

@@ -107,14 +107,14 @@ describe.each([
     expect(device.failedLogins?.()).toBe(failures && 3);
   });
 
-  test("logins stop until the file follows the BMC", async () => {
+  test("logins pause until the file follows the BMC, and then work at once", async () => {
     const { device, rotate, swap, time, works } = await start(kind);
     rotate("new-secret");
     expect(await Promise.all([works(), works(), works()])).toEqual([false, false, false]);
     time.skipped += 600 * minutes;
     expect(await works()).toBe(false);
     swap("new-secret");
-    expect([await works(), device.failedLogins?.()]).toEqual([true, failures]);
+    expect([await works(), device.failedLogins?.()]).toEqual([true, failures && failures + 1]);
   });
 
   test("a write that stalls halfway causes no third failure", async () => {
@@ -158,18 +158,18 @@ test("Wake-on-LAN sends the SecureOn password that the file has now", async () =
 });
 
 test.each([
-  ["a file", { value: "new" }, [15, 135]],
-  ["the environment", undefined, []],
-])("a password from %s that has never worked has a limited number of retries", (_, file, expected) => {
+  ["a file", { value: "new" }],
+  ["the environment", undefined],
+])("a rejected password from %s is retried after 1, 5 and 15 minutes, then hourly", (_, file) => {
   let minute = 0;
   const password = createPassword({ password: "new", rereadPassword: () => file, clock: { ...systemClock, mono: () => minute * minutes } });
   const tried: number[] = [];
-  for (password.rejected(); minute < 5000; minute += 1) {
+  for (password.rejected(); minute < 210; minute += 1) {
     if (!password.mayRetry()) continue;
     tried.push(minute);
     password.rejected();
   }
-  expect(tried).toEqual(expected);
+  expect(tried).toEqual([1, 6, 21, 81, 141, 201]);
 });
 
 test("the old password returns if a damaged datagram caused the switch", () => {

@@ -144,7 +144,8 @@ describe("logins", () => {
 
   it("that have worked outlast one refusal, and end after two in a row", async () => {
     const { open, web } = await start("tasmota");
-    const outlet = open();
+    let now = 0;
+    const outlet = open(0, { clock: { ...systemClock, mono: () => now } });
     const refuse = async (times: number) => {
       web?.fail(() => [401]);
       for (let left = times; left > 0; left -= 1) await failure(outlet.state());
@@ -155,6 +156,8 @@ describe("logins", () => {
     expect((await outlet.state()).state).toBe("on");
     await refuse(2);
     expect(String(await failure(outlet.state()))).toContain("previously rejected this login");
+    now += 60_000;
+    expect((await outlet.state()).state).toBe("on");
   });
 
   it("of one user go on when a PDU rejects another user with the same password", async () => {

@@ -33,13 +33,13 @@ async function prepare(personality: PersonalityName = "dell") {
   await see();
 
   /** Starts a keeper and waits for its first round. `next` lets time pass and waits for one more. */
-  const start = async ({ frozen = false, key = "key", wanted = true, worker = "me" } = {}) => {
+  const start = async ({ frozen = false, key = "key", selfSigned = true, wanted = true, worker = "me" } = {}) => {
     let passed = 0;
     const clock: Clock = { ...systemClock, mono: () => passed };
     const receiver = wanted ? { url: "https://receiver", key: new Secret(key), machines: new Set(["w1"]) } : undefined;
     const destinations = createDestinations("home", new Map(Object.entries({ w1: "a", sibling: "a", far: "b" })), receiver);
     const { reconcile } = subscriptionsController({
-      ...{ destinations, power: { of: () => power }, selfSigned: true, isLeftAlone: async () => frozen },
+      ...{ destinations, power: { of: () => power }, selfSigned, isLeftAlone: async () => frozen },
       runtime: { ...runtime, clock, worker: () => worker },
     });
     const next = (minutes: number) => {
@@ -158,4 +158,20 @@ test("reports a BMC that would refuse the self-signed certificate", async () => 
   change({ VerifyCertificate: true });
   await next(20);
   expect(await trouble()).toContain("bmcEvents.tls");
+});
+
+test("OpenBMC is asked not to verify a self-signed receiver, also if it was subscribed before", async () => {
+  const { change, start, trouble } = await prepare("openbmc");
+  await start({ selfSigned: false });
+  expect(change({})).toMatchObject([{ VerifyCertificate: true }]);
+  await start();
+  expect([change({}), await trouble()]).toMatchObject([[{ VerifyCertificate: false }], undefined]);
+});
+
+test("a BMC that refuses VerifyCertificate is subscribed without it, once", async () => {
+  const { listed, onWrite, start, writes } = await prepare("openbmc");
+  onWrite(({ body }) => ("VerifyCertificate" in (body as object) ? { status: 400 } : undefined));
+  await start();
+  await start();
+  expect([listed(), writes()]).toEqual([[ours], ["POST", "POST"]]);
 });

@@ -1,5 +1,4 @@
 import { admit, type Permit, present, RefusedError } from "#events";
-import { text } from "../../fields.ts";
 import { checkImage } from "../../firmware/image.ts";
 import type { Firmware, TaskReceipt } from "../../firmware/port.ts";
 import { assertIdentity } from "../identity.ts";
@@ -45,7 +44,7 @@ export function createFirmware({ address, clock, downloads, expect, machine }: R
       const image = await checkImage(declared);
       return act(permit, async (acting) => {
         const request = await planRequest(acting, declared, image.bytes, network());
-        if (request.plan.needsHostOff && text(acting.system, "PowerState") !== "Off") {
+        if (request.plan.needsHostOff && (await session.power(acting, permit.signal)).state !== "off") {
           throw new RefusedError(`${machine}: its BMC accepts this image only while the machine is off`, { hint: "Power it off first" });
         }
         const before = await readTasks(acting);

@@ -1,6 +1,8 @@
 import { type Fields, link, list, pathOf, text, texts } from "../../fields.ts";
 import type { FirmwareTask } from "../../firmware/port.ts";
 import type { Service } from "../discovery.ts";
+import type { Resources } from "../resources.ts";
+import { withInventory } from "./cancelled.ts";
 import { kindOf, serviceStateOf, serviceTaskOf, taskOf } from "./task-state.ts";
 
 /** How thoroughly a BMC's tasks are read. */
@@ -10,6 +12,8 @@ export interface TaskSource {
   /** An empty object if the resource is missing. */
   one(path: string | undefined): Promise<Fields>;
   members(collection: string): Promise<readonly Fields[]>;
+  /** Reads the firmware inventory, which is always read whole. */
+  readonly inventory: Resources;
   /** Selects the resources that are worth a request each. */
   newest(paths: readonly string[]): readonly string[];
 }
@@ -29,7 +33,9 @@ export async function listTasks(
   const found = new Map<string | Fields, FirmwareTask>();
   for (const body of await readBodies(source, service, updates)) {
     const kind = kindOf(body, service.quirks);
-    const task = kind && taskOf(body, kind, service.quirks);
+    let task = kind && taskOf(body, kind, service.quirks);
+    if (task?.kind === "update" && service.isOpenBmc && text(body, "TaskState") === "Cancelled")
+      task = await withInventory(task, updates, source.inventory);
     // A job replaces its task, but hides no failure. Tasks without an id replace none.
     if (task && found.get(task.id)?.state !== "failed") found.set(task.id || body, task);
   }

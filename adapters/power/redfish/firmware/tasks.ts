@@ -5,6 +5,7 @@ import { isRefusal } from "../client.ts";
 import { maxMembers, pagesOf } from "../collection.ts";
 import { idOf } from "../paths.ts";
 import { type Reply, statusOfError } from "../reply.ts";
+import { createResources } from "../resources.ts";
 import { type Reading, readIfThere } from "./context.ts";
 import { jobPathOf, listTasks, type TaskSource, withJob } from "./task-list.ts";
 import { hasState, isUnfinished, serviceTaskId, taskOf } from "./task-state.ts";
@@ -15,6 +16,7 @@ export async function readTasks(reading: Reading): Promise<FirmwareTask[]> {
     isQuick: false,
     one: (path) => readIfThere(reading, path),
     members: (collection) => readMembers(reading, collection),
+    inventory: createResources(reading.client, reading.service.expand, reading.signal),
     newest: (paths) => paths,
   };
   return (await listTasks(source, reading.service, reading.system)).tasks;
@@ -77,6 +79,8 @@ export async function findTask(reading: Reading, { before, kind, task }: TaskQue
     if (!named) return undefined;
     candidates = [named, ...candidates.filter(({ state }) => isFirstTask(named) || state === "running")];
   }
+  // An abandoned task says as little about its flash as one that the BMC has forgotten.
+  candidates = candidates.filter(({ isAbandoned }) => !isAbandoned);
   const flashing = candidates.filter((one) => !isFirstTask(one));
   if (flashing.length === 0) return candidates[0] && { ...candidates[0], state: "running" };
   return precedence.flatMap((state) => flashing.filter((one) => one.state === state))[0];

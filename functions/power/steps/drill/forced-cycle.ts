@@ -27,6 +27,7 @@ import { outageAttempts, prefixed } from "../../../shared/steps/steps.ts";
 import { askIfSwitchedOff } from "../../../shared/steps/switch-off.ts";
 import { switchOn } from "../../../shared/steps/switch-on.ts";
 import { type StorageNodes, whyPodsForbid } from "../../rules/drill/force-off.ts";
+import { contradictedOff } from "./contradicted-off.ts";
 import { proveOutlets } from "./drilled-outlets.ts";
 
 /** The result of a forced power-off. After a failure, the machine may or may not have lost power. */
@@ -98,6 +99,8 @@ async function byBmc(machine: string, step: Step, ports: Ports): Promise<Forced>
   const { failure, result } = await actWhenDrained("power off", act, step, ports);
   if (result === "already") return "found-off";
   await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+  const contradicted = await contradictedOff(machine, step, ports);
+  if (contradicted) return contradicted;
   if (result === "left-undone") {
     const why = failure === undefined ? "its BMC did not confirm the power-off" : `its BMC refused or ignored the request (${failure})`;
     return failed(machine, why);

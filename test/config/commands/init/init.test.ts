@@ -117,6 +117,15 @@ test("sends no password to a BMC whose certificate is not trusted, and writes no
 
 const only = { kind: "redfish" } as const;
 
+test("suggests the IP address if a BMC answers 400 to its host name", async () => {
+  const { bmc } = await redfish();
+  bmc.intercept = ({ headers }) => (headers.host?.startsWith("localhost") ? { status: 400 } : undefined);
+  await expect(run(newFile(), bmc.port, { ...only, addresses: ["localhost"] }).made).rejects.toMatchObject({
+    message: expect.stringContaining("answered 400"),
+    hint: expect.stringContaining("IP address"),
+  });
+});
+
 test("reports a wrong password, an address that does not answer, and values that are missing in a script", async () => {
   const { bmc } = await redfish();
   const file = newFile();

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { smallRack, startScene } from "./lab.ts";
+
+const cause = expect.stringContaining("the system reads Off, but its chassis is On");
+
+test.concurrent.for(["button", "chassis"])("a drill fails with its cause if OpenBMC's %s is stuck", async (stuck, context) => {
+  const scene = await startScene(context, { machines: smallRack("openbmc") });
+  const { faults, power } = scene.host("gpu");
+  if (stuck === "button") faults.ignores.add("force-off");
+  else faults.chassisStaysOn = true;
+  await scene.call("POST", "/v1/events", { type: "drill-requested", data: { machine: "gpu", forceOff: true } });
+  await scene.decide(await scene.question("gpu"), true);
+  expect((await scene.ended("gpu", "drill")).last).toMatchObject({ status: "failed", reason: cause });
+  expect([power(), scene.cordoned("gpu")]).toEqual(["on", false]);
+});
+
+test.concurrent.for([false, true])(
+  "a hung machine that keeps its power is reported and never tainted (restart: %s)",
+  async (restarts, context) => {
+    const scene = await startScene(context, { machines: smallRack("openbmc") });
+    const { faults } = scene.host("gpu");
+    faults.ignores.add("force-off");
+    faults.hang = true;
+    const verbs = async () => (await scene.run("gpu"))?.journal.flatMap((entry) => (entry.is === "intent" ? entry.verb : []));
+    await scene.until("the force-off", async () => (await verbs())?.includes("force-off"));
+    await scene.sleep(5000);
+    if (restarts) await scene.restart();
+    expect((await scene.ended("gpu")).last).toMatchObject({ reason: cause });
+    expect([(await verbs()).filter((verb) => verb !== "power-on"), scene.tainted("gpu")]).toEqual([["cordon", "force-off"], false]);
+    const attention = async () => JSON.stringify(await scene.call("GET", "/v1/attention"));
+    await context.expect.poll(attention, { interval: 1000, timeout: 30_000 }).toEqual(cause);
+  },
+);
