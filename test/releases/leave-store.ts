@@ -7,7 +7,7 @@ import type { Bucket, Clock, Entry, EventStore, Stream, Worker } from "#events";
 import { createFakeTime, createFakeWorld, type FakeMachine, type FakeWorld } from "#functions/testing/mod.ts";
 import { assemble } from "../functions/assemble.ts";
 import { memoryFolder } from "../memory-folder.ts";
-import { type Left, type MachineLeft, machines, scenes, siteFunctions } from "./scenes.ts";
+import { budget, type Left, type MachineLeft, machines, scenes, siteFunctions } from "./scenes.ts";
 
 /** The embedded store answers in a later turn of the event loop. */
 export const createSlowTime = () => createFakeTime({ turns: 6 });
@@ -139,7 +139,7 @@ export async function leaveStore(folder: string): Promise<void> {
     storeArms(world, store, clock);
     const [journals, dead] = [new Map<string, Entry[]>(), new Map<string, string>()];
     const functions = await siteFunctions();
-    const { worker } = assemble({ store: dying(store, journals, dead), clock: ofWorker, world, functions });
+    const { worker } = assemble({ store: dying(store, journals, dead), clock: ofWorker, world, functions, budget });
     await worker.start();
     await playScenes({ world, worker, clock, journals, dead });
     ofWorker.kill();

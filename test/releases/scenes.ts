@@ -62,9 +62,12 @@ const ownFunction = defineFunction(
   },
 );
 
-/** The functions of the site, with a budget that so many runs do not use up. */
+/** A budget that so many runs do not use up. */
+export const budget = { fleet: "50/24h" } as const;
+
+/** The functions of the site. */
 export async function siteFunctions(revise = (spec: FunctionSpec) => spec): Promise<FunctionSpec[]> {
-  const builtin = (await loadFunctions(undefined)).map((spec) => (spec.limit ? { ...spec, limit: { fleet: "50/24h" } as const } : spec));
+  const builtin = await loadFunctions(undefined);
   return [...builtin.map(revise), ownFunction];
 }
 
