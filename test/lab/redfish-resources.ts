@@ -196,8 +196,9 @@ function systemOf(host: Host, personality: Personality, state: BmcState, identit
   const paths = pathsOf(personality);
   const { boot } = host;
   const power = { on: "On", off: "Off", "powering-on": "PoweringOn", "powering-off": "PoweringOff" }[host.reportedPower()];
-  const stage =
-    host.power() === "off" ? "None" : host.posting() ? "MemoryInitializationStarted" : host.osUp() ? "OSRunning" : "OSBootStarted";
+  // A kernel that hangs tells the BMC nothing, so the last stage stays.
+  const osStage = host.osUp() || host.faults.hang ? "OSRunning" : "OSBootStarted";
+  const stage = host.power() === "off" ? "None" : host.posting() ? "MemoryInitializationStarted" : osStage;
   const post = host.power() === "off" ? "PowerOff" : host.posting() ? "InPost" : "FinishedPost";
   const starts = host.count.on + host.count.reset;
   return {

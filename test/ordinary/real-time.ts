@@ -58,7 +58,7 @@ async function hangAndRecover(scene: Scene): Promise<string> {
   scene.host(machine).faults.hang = true;
   const cut = await secondsUntil("the power-off", () => scene.counts(machine).off > before.off);
   const moved = await secondsUntil("the pod on another machine", hasMoved);
-  assert.deepEqual(await recovered(scene, machine), { ...backInService, off: before.off + 1, on: before.on + 1 });
+  assert.deepEqual(await recovered(scene, machine), { ...backInService, ...before, off: before.off + 1, on: before.on + 1 });
   const predicted = Math.round(failover.hungMs / 1000);
   return `off after ${cut} s, pod running after ${moved} s (predicted: ${predicted} s), back in service after ${secondsSince(hungAt)} s`;
 }
