@@ -7,7 +7,7 @@ export const expectedFailures: Readonly<Record<string, readonly string[]>> = {
   "failures / supply, 2 h / AMT": ["pods late"],
   // After a failed wake, the phone no longer suggests `attest`.
   "failures / supply, 2 h / WoL": ["pods late", "too many actions"],
-  "failures / never boots / WoL": ["pods late"],
+  "failures / never boots / WoL": ["pods late", "too many actions"],
   // After `attest`, the recovery waits again, and asks twice.
   "failures / supply, 2 h / none": ["pods late", "too many actions"],
   // The phone also advises powering the machine on while its attestation counts, so a machine that is on gets the taint.

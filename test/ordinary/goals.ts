@@ -16,7 +16,7 @@ export const speedGoals = defineTable({
   caption: "Minutes from a hang until both pods run again, by the time that the BMC takes for a request.",
   rows: { hang: {} },
   columns: {
-    quick: { withinMs: 2 * minutes },
+    quick: { withinMs: 100_000 },
     "2.5 s": { ...methods.slow, withinMs: 3 * minutes },
     "6 s": { conditions: { requestMs: 6000 }, withinMs: 10 * minutes },
   },
