@@ -26,6 +26,20 @@ test("a machine that boots when its power returns after 40 minutes is put back i
     await expectAllClear(rig);
   }));
 
+test("a BMC that returns is not reported as silent while the recovery has yet to read it", async () => {
+  const story: string[] = [];
+  await withRig({ story: (line) => story.push(line) }, async ({ begin, box, clock }) => {
+    box.feed(false);
+    await clock.sleep(40 * minutes);
+    begin();
+    box.feed(true);
+    await clock.sleep(5 * minutes);
+  });
+  const messages = story.filter((line) => line.includes("phone, ")).join("\n");
+  expect(messages).toContain("w-01 is back in service");
+  expect(messages).not.toContain("waiting for a BMC");
+});
+
 test("a hung machine is recovered when its BMC answers again after 40 minutes", () =>
   withRig({}, async (rig) => {
     const { box, clock } = rig;
