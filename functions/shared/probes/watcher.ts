@@ -2,9 +2,9 @@
 // sets the pace, and a caller's timeout is never taken for a silent BMC.
 import {
   answerOrReason,
-  isMissedReading,
   type GapFinding,
   ifAnswered,
+  isMissedReading,
   type Life,
   type LifeMark,
   milliseconds,
