@@ -13,6 +13,8 @@ export interface Client {
 }
 
 const timeoutMs = 40_000;
+/** The server gives a plan more time, because it reads devices. */
+const planTimeoutMs = 220_000;
 
 /** Encodes one segment of a path. */
 export const segment = (text: string): string => encodeURIComponent(text.toWellFormed());
@@ -56,7 +58,8 @@ export function createClient(options: {
     }
   };
   const call = async (method: string, path: string, body?: unknown) => {
-    const reply = await send(method, path, { body, signal: AbortSignal.timeout(timeoutMs) });
+    const signal = AbortSignal.timeout(/[?&]plan=true\b/.test(path) ? planTimeoutMs : timeoutMs);
+    const reply = await send(method, path, { body, signal });
     const text = await reply.text().catch((error: unknown) => {
       throw unreachable(base, error, method);
     });
@@ -189,7 +192,7 @@ export function unreachable(base: string, error: unknown, method: string): Failu
   const connecting = beneath?.syscall === "connect" ? `connect ${cause}` : cause;
   const known = neverSent.find(([pattern]) => pattern.test(cause) || pattern.test(connecting));
   if (known) return new Failure("unreachable", `${known[1](base)} (${cause})`, { hint: known[2] });
-  const late = cause === "TimeoutError" ? `did not answer within ${timeoutMs / 1000} s` : `closed the connection (${cause})`;
+  const late = cause === "TimeoutError" ? "did not answer in time" : `closed the connection (${cause})`;
   const again = base.startsWith("http:") ? "Try again; if the server uses TLS, use https://" : "Try again";
   const changed = method === "GET" ? again : "The request may have taken effect: check `lightsout runs` before you try again";
   return new Failure("unreachable", `Lightsout at ${base} ${late}`, { hint: changed });

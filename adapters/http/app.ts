@@ -16,6 +16,9 @@ import { routes } from "./routes/mod.ts";
 import { createStreams } from "./stream.ts";
 import { withHttpTimeout } from "./time.ts";
 
+/** A plan may take this many times as long as another request. */
+const planFactor = 7;
+
 /** Options of the API. */
 export interface AppOptions extends AccessOptions {
   readonly pages?: readonly PageRoute[];
@@ -110,7 +113,9 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         });
       };
       try {
-        const reply = await withHttpTimeout(clock, limits.ms, handled(), (late) => void late.body?.cancel());
+        // A plan reads the BMC before each of its actions, which takes minutes if the BMC is slow.
+        const limitMs = c.req.query("plan") === "true" ? planFactor * limits.ms : limits.ms;
+        const reply = await withHttpTimeout(clock, limitMs, handled(), (late) => void late.body?.cancel());
         audit(reply.status);
         if (!spec.stream || who.session === undefined) return reply;
         const isValid = async () => (await access.sessions.find(cookie.secret ?? "")) !== undefined;

@@ -12,7 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isOnTrial } from "../shared/fleet/trials.ts";
-import { judgeLastReading, readLoss, readLossWithoutApi, whyBooting } from "../shared/probes/judged-loss.ts";
+import { judgeLastReading, type LossQuestion, readLoss, readLossWithoutApi, whyBooting } from "../shared/probes/judged-loss.ts";
 import { isOrderedRecovery, recovers, restoresQuorum } from "../shared/rules/acts.ts";
 import { lastFinding } from "../shared/rules/journals.ts";
 import type { Grace, LossVerdict } from "../shared/rules/recovery/loss.ts";
@@ -33,24 +33,33 @@ const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports,
 /** Whether the action would really power the machine off. */
 const isCut = ({ observed, verb }: ActIntent): boolean => switchesOff(verb) && observed.is !== "done";
 
-/** The grace period that evidence has ended early for this run. It applies again if the evidence lapses before the power-off. */
-async function shortenedGrace(intent: ActIntent, store: EventStore): Promise<Grace | undefined> {
-  if (!leadsToCut(intent) || !isCut(intent) || intent.planned) return undefined;
-  const { entries } = await readJournal(store, journalSubject(intent.function.id, intent.run));
-  return (lastFinding(entries)?.result as { readonly grace?: Grace } | undefined)?.grace;
+/** A start that is noticed this soon after an operator's request may have happened before it. */
+const noticedMs = 30_000;
+
+/**
+ * What the run's journal adds to the verdict. A grace period that evidence has ended early applies again if the evidence lapses before the
+ * power-off. An operator who requests a recovery overrules earlier starts, but cannot know of one that happens while the run waits.
+ */
+async function termsOfRun(intent: ActIntent, store: EventStore): Promise<LossQuestion> {
+  if (!leadsToCut(intent)) return { ignoresStartsUntil: Number.POSITIVE_INFINITY, isReadOnly: true };
+  const entries = intent.planned ? [] : (await readJournal(store, journalSubject(intent.function.id, intent.run))).entries;
+  const { grace } = (lastFinding(entries)?.result ?? {}) as { readonly grace?: Grace };
+  const requestedAt = entries[0]?.at ?? Number.POSITIVE_INFINITY;
+  return {
+    isReadOnly: intent.planned,
+    ...(isCut(intent) && { grace }),
+    ...(isOrderedRecovery(intent) && { ignoresStartsUntil: requestedAt + noticedMs }),
+  };
 }
 
 /** A forced power-off through the BMC also waits until the BMC responds, unless the outlets show that the machine is off. */
 const mustWait = ({ is }: LossVerdict, intent: ActIntent, ports: Pick<Ports, "inventory">): boolean =>
   is === "wait" || is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports));
 
-/**
- * Whether the action is the cordon or the first power-off of a recovery that no operator requested. These actions wait while the machine
- * may be booting.
- */
+/** Whether the action is the cordon or the first power-off of a recovery. These actions wait while the machine may be booting. */
 function leadsToCut(intent: ActIntent): boolean {
   const { hasCut, observed, verb } = intent;
-  return recovers(intent) && !isOrderedRecovery(intent) && !hasCut && !observed.isNeedless && (verb === "cordon" || switchesOff(verb));
+  return recovers(intent) && !hasCut && !observed.isNeedless && (verb === "cordon" || switchesOff(verb));
 }
 
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
@@ -69,11 +78,10 @@ export function lostGuard(
   store: EventStore,
   clock: Clock,
 ): BuiltinGuard {
-  const judge = async (intent: ActIntent, seenToGo: boolean, isFresh: boolean, signal?: AbortSignal): Promise<LossVerdict> => {
-    const ignoresStarts = !leadsToCut(intent);
-    const question = { seenToGo, isFresh, signal, ignoresStarts, isReadOnly: ignoresStarts || intent.planned };
+  const judge = async (intent: ActIntent, how: LossQuestion): Promise<LossVerdict> => {
+    const question = { ...how, ...(await termsOfRun(intent, store)) };
     if (restoresQuorum(intent)) return (await readLossWithoutApi(intent.machine, question, ports)).verdict;
-    return await readLoss(intent.machine, { ...question, grace: await shortenedGrace(intent, store) }, ports);
+    return await readLoss(intent.machine, question, ports);
   };
   const unlessBooting = async (intent: ActIntent): Promise<Answer> => {
     const why = leadsToCut(intent) ? await whyBooting(intent.machine, ports) : undefined;
@@ -84,13 +92,13 @@ export function lostGuard(
     withdrawsQuestions: true,
     interrupts(intent) {
       if (!leadsToCut(intent)) return undefined;
-      return async (signal) => ["wait", "alive"].includes((await judge(intent, true, false, signal)).is);
+      return async (signal) => ["wait", "alive"].includes((await judge(intent, { seenToGo: true, signal })).is);
     },
     async check(intent) {
       if (intent.isLater) return allow("the run's first action is refused for the same reasons");
       // Without the API, the guard `quorum-loss` judges from the same reading whether the machine is lost.
       if (restoresQuorum(intent)) {
-        if (leadsToCut(intent) && !intent.planned) await judge(intent, true, true);
+        if (leadsToCut(intent) && !intent.planned) await judge(intent, { isFresh: true });
         return await unlessBooting(intent);
       }
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
@@ -99,17 +107,17 @@ export function lostGuard(
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
-      const found = await judge(intent, open, isCut(intent));
+      const found = await judge(intent, { seenToGo: open, isFresh: isCut(intent) && !intent.planned, mayBeOlder: true });
       const { is, why } = found;
       if (is === "returned") return { ...refuse(`${why}: there is nothing to recover`), ...(!intent.hasCut && { code: needlessCode }) };
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
       if (found.is === "wait" || mustWait(found, intent, ports)) return wait(why);
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
-      if (isOrderedRecovery(intent)) return allow(why);
-      const doubts = open ? [loss.doubt, found.doubt].filter((doubt) => doubt !== undefined) : [];
+      const isOrdered = isOrderedRecovery(intent);
+      const doubts = open ? [isOrdered ? undefined : loss.doubt, found.doubt].filter((doubt) => doubt !== undefined) : [];
       if (doubts.length > 0) return { ...ask(`${why}, but ${doubts.join(", and ")}. Recover it?`), about: doubts };
-      if (open) return allow(why);
+      if (open || isOrdered) return allow(why);
       return wait(`${why}, but Lightsout has not detected the failure itself yet. It fences only machines that it has seen healthy`);
     },
     /** Checks again whether the machine has started or come back: a slow BMC can delay the other guards by many seconds. */
@@ -118,7 +126,7 @@ export function lostGuard(
       if (!recovers(intent) || !switchesOff(verb)) return allow("this action does not require an unresponsive machine");
       if (restoresQuorum(intent)) return await unlessBooting(intent);
       if (leadsToCut(intent)) {
-        const found = await judgeLastReading(machine, await shortenedGrace(intent, store), ports);
+        const found = await judgeLastReading(machine, await termsOfRun(intent, store), ports);
         if (!found || mustWait(found, intent, ports)) return wait(found?.why ?? "it must be read again");
       }
       const ended = endedBy(await incident(machine), intent);

@@ -181,12 +181,12 @@ function foreignCordon(node: NodeView | undefined, site: string): string | undef
 
 function answerTo(found: WhyFacts, status: MachineStatus): string | undefined {
   const [waiting] = found.attention;
+  const silent = silenceText(found);
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
     const next = waiting.hands ?? waiting.commands.find((command) => command !== commandText(lightsout("why", found.machine)));
-    return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${next === undefined ? "" : `. Next: ${next}`}`;
+    return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${silent === undefined ? "" : `. ${silent}`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
-  const silent = silenceText(found);
   if (silent !== undefined) return silent;
   const [latest] = found.runs;
   if (latest && latest.summary.status !== "finished")

@@ -16,8 +16,10 @@ export interface LossQuestion {
   readonly isFresh?: boolean;
   /** Nothing is recorded, as for a plan. */
   readonly isReadOnly?: boolean | undefined;
-  /** A start does not delay the verdict, as when an operator has requested the recovery. */
-  readonly ignoresStarts?: boolean;
+  /** Starts until this time, in milliseconds since the epoch, do not delay the verdict. */
+  readonly ignoresStartsUntil?: number | undefined;
+  /** Only a cordon depends on the verdict, so a slow BMC is spared a new reading for longer. */
+  readonly mayBeOlder?: boolean;
   readonly grace?: Grace | undefined;
   /** If given, a machine that Talos reboots because of its configuration counts as alive. */
   readonly diagnoses?: Ports["diagnoses"];
@@ -31,20 +33,25 @@ const activityReuseMs = 10_000;
 /** An API outage shorter than this is ignored, because it hides less than the pause between two probes does. */
 const blindMs = 30_000;
 
-function needsOf(machine: string, { isFresh }: LossQuestion, ports: WatcherPorts): Required<Needs> {
+function needsOf(machine: string, { isFresh, mayBeOlder }: LossQuestion, ports: WatcherPorts): Required<Needs> {
   if (isFresh) return { signs: 0, activity: 0, power: 0 };
-  const ms = Math.max(reuseMs, 2 * pauseAfter(watchOf(machine, ports)));
+  const ms = Math.max(reuseMs, (mayBeOlder ? 2 : 1) * pauseAfter(watchOf(machine, ports)));
   return { signs: ms, activity: ms + activityReuseMs, power: ms };
 }
 
 /** Reads and judges a machine that the cluster may have lost. Throws if its Node cannot be read. */
 export async function readLoss(machine: string, question: LossQuestion, ports: WatcherPorts): Promise<LossVerdict> {
   const { diagnoses, isReadOnly, seenToGo = false, signal } = question;
-  const { isOutdated, missed, node } = await readMissedNode(machine, ports, signal);
-  const reported = isOutdated ? undefined : findingOfNode(node, seenToGo);
+  const readNode = async () => {
+    const { isOutdated, missed, node } = await readMissedNode(machine, ports, signal);
+    return { missed, node, reported: isOutdated ? undefined : findingOfNode(node, seenToGo), at: ports.history.mono() };
+  };
+  const first = await readNode();
+  const seen = first.reported ? watchOf(machine, ports).seen : await readLost(machine, needsOf(machine, question, ports), ports, signal);
+  // The machine may have returned while a slow BMC was read.
+  const { missed, node, reported } = ports.history.mono() - first.at < reuseMs ? first : await readNode();
   if (reported?.is === "returned") return reported;
 
-  const seen = reported ? watchOf(machine, ports).seen : await readLost(machine, needsOf(machine, question, ports), ports, signal);
   const judge = (life: Life | undefined): Promise<LossVerdict> => judgeSeen(machine, seen, life, { ...question, missed }, ports);
   const found = reported ?? (await judge(undefined));
   const whyAlive = found.is === "alive" ? found.why : hindranceOfDiagnosis(await diagnoses?.of(machine))?.why;
@@ -74,21 +81,22 @@ export async function readLossWithoutApi(
 }
 
 /** Judges the last reading again, whatever its age: a gate has no time to read a BMC. `undefined` if this instance has no reading. */
-export async function judgeLastReading(machine: string, grace: Grace | undefined, ports: WatcherPorts): Promise<LossVerdict | undefined> {
+export async function judgeLastReading(machine: string, question: LossQuestion, ports: WatcherPorts): Promise<LossVerdict | undefined> {
   const life = await ports.history.life(machine);
   const seen = watchesOf(ports).get(machine)?.seen;
-  return seen && (await judgeSeen(machine, seen, life, { grace }, ports));
+  return seen && (await judgeSeen(machine, seen, life, question, ports));
 }
 
 async function judgeSeen(
   machine: string,
   seen: Sightings,
   life: Life | undefined,
-  { grace, ignoresStarts, missed = "it is silent" }: LossQuestion & { readonly missed?: string },
+  { grace, ignoresStartsUntil, missed = "it is silent" }: LossQuestion & { readonly missed?: string },
   ports: WatcherPorts,
 ): Promise<LossVerdict> {
   const { history } = ports;
   const terms = { missed, grace, hasPowerControl: hasPowerControl(machine, ports), bootMs: await graceMsOf(machine, ports) };
+  const ignoresStarts = ignoresStartsUntil !== undefined && (life?.started?.at ?? 0) <= ignoresStartsUntil;
   return judgeLoss(seen, ignoresStarts ? undefined : life, terms, { ...history.moment(), mono: history.mono() });
 }
 

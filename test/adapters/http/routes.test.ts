@@ -315,6 +315,13 @@ describe("errors", () => {
     expect([status, body.code]).toEqual([503, "LO_HTTP_TIMEOUT"]);
   });
 
+  it("a plan may take longer than another request, because it reads devices", async () => {
+    const { send, operator } = createRig({ clock: clock(), requestTimeoutMs: 100 });
+    operator.plan = () => new Promise(() => {});
+    const { body } = await send("POST", "/v1/events?plan=true", { type: "power-cycle", data: { machine: "gpu-01" } });
+    expect(JSON.stringify(body)).toContain("Timed out after 700ms");
+  });
+
   it("a stream that opens too late is closed", async () => {
     const { send, operator } = createRig({ clock: clock(), requestTimeoutMs: 100 });
     operator.begin("run-1");

@@ -93,7 +93,10 @@ test("a BMC that is dead like its host makes the run wait for longer than its ti
   box.bmc.silent = true;
   const run = await lost(rig);
   await rig.clock.sleep(3 * 3_600_000);
-  expect(await rig.summary(run)).toMatchObject({ status: "waiting", stalled: "gpu-02: activity: no answer in 3 s" });
+  expect(await rig.summary(run)).toMatchObject({
+    status: "waiting",
+    stalled: "its BMC cannot be read (gpu-02: activity: no answer in 3 s)",
+  });
   expect([box.did, (await rig.summary(run))?.nextWake]).toEqual([untouched, undefined]);
 
   box.bmc.silent = false;

@@ -1,6 +1,9 @@
 // When a hung machine is cut, if its BMC is slow, misses readings, or loses power with the machine.
 import { describe, expect, test } from "vitest";
 import { DeviceError } from "#events";
+import drill from "#functions/power/drill.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
+import recover from "#functions/recovery/recover.ts";
 import { readLost } from "#functions/shared/probes/watcher.ts";
 import { createSlowDevices, requestCounts } from "../slow-devices.ts";
 import { fastSite, name } from "./fast-site.ts";
@@ -182,4 +185,28 @@ test("the volumes are freed although the BMC misses the last reading before the 
   box.hang();
   await rig.until("its recovery starts", recovery);
   expect([await rig.ended(await recovery()), box.did.taint, misses]).toEqual(["ok", 1, -1]);
+});
+
+test.each([
+  [false, "finished"],
+  [true, "asking"],
+])("a requested recovery that has waited for a dark BMC cuts no later boot: stays in its BIOS %s", async (neverBoots, status) => {
+  const { box, cuts, pass, rig } = await siteWith("counter", {}, { functions: [nodeLost, drill, recover] });
+  box.feed(false);
+  await pass(400);
+  const run = await rig.say("recovery-requested", { machine: name });
+  await pass(45 * 60);
+  box.host.neverBoots = neverBoots;
+  box.feed(true);
+  await pass(900);
+  expect([cuts(), box.node.unschedulable, (await rig.summary(run)).status]).toEqual([0, false, status]);
+});
+
+test.each([0, 8, 16, 24])("a machine that returns during a slow reading, after a long wait, fails no run: %i s later", async (seconds) => {
+  const { box, pass, recovery, rig } = await siteWith(null, { requestMs: 6000 }, { isDrilled: false });
+  box.feed(false);
+  await pass(40 * 60);
+  box.host.bootMs += seconds * 1000;
+  box.feed(true);
+  expect(await rig.ended(await recovery())).toBe("ok");
 });
