@@ -14,6 +14,7 @@ import {
   lightsout,
   powerOffRequested,
   powerRecord,
+  retryIfMissed,
   switchesOff,
   timeoutOn,
   withDeadline,
@@ -38,8 +39,8 @@ import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
 /** These actions need the BMC anyway, so they wait for its activity reading without a deadline. A BMC is often slow during a flash. */
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "reset", "reset-controller", "flash", "set-bios"];
-/** How long other actions wait for the BMC's activity reading: normally, on battery, and if the BMC did not respond to its last poll. */
-const timeoutsMs = { usual: 30_000, battery: 5000, silent: 1000 };
+/** Other actions have a deadline only in a plan, on battery, and if the BMC did not respond to its last poll. */
+const timeoutsMs = { plan: 30_000, battery: 5000, silent: 1000 };
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 500;
 
@@ -86,9 +87,11 @@ export function firmwareGuard(
     const isSilent = (await powerRecord.get(store, machine))?.silent;
     // A plan judges many acts in one request, which must not wait for a silent BMC each time.
     if (isSilent && intent.planned) return undefined;
-    const timeoutMs = timeoutsMs[isSilent ? "silent" : isShedding(intent) ? "battery" : "usual"];
+    const haste = isSilent ? "silent" : isShedding(intent) ? "battery" : intent.planned && "plan";
     const read = (signal?: AbortSignal) => power.of(machine, "bmc-only").activity(signal);
-    return ifAnswered(() => (throughBmc.includes(verb) ? read() : withDeadline(clock, timeoutMs, read)));
+    // Without a reading the action goes ahead, so neither a slow answer nor one missed call may hide a flash.
+    if (!haste) return ifAnswered(() => retryIfMissed(read, clock, () => true));
+    return ifAnswered(() => (throughBmc.includes(verb) ? read() : withDeadline(clock, timeoutsMs[haste], read)));
   };
 
   const recordOf = async (machine: string, activity?: Activity): Promise<FlashRecord> => {

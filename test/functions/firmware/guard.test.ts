@@ -90,9 +90,17 @@ test.each([
   expect([await verdictWith(fault), await verdictWith({}), await verdictWith(fault)]).toEqual(["wait", "allow", "allow"]);
 });
 
-test("a slow BMC is waited for before a cut", async () => {
+test.each(["force-off", "os-shutdown", "mains-off"])("a slow BMC is waited for before %s", async (verb) => {
   const { box, rig } = await start();
   Object.assign(box.bmc, { activity: flashing, answerMs: 45_000 });
+  expect(await verdictOn(rig, verb)).toBe("wait");
+});
+
+test("one missed call does not hide a flash", async () => {
+  const { box, rig } = await start();
+  box.bmc.activity = flashing;
+  let calls = 0;
+  Object.defineProperty(box.bmc, "silent", { get: () => ++calls === 1 });
   expect(await verdictOn(rig, "force-off")).toBe("wait");
 });
 
