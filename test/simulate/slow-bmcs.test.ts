@@ -38,6 +38,12 @@ test("the slow BMCs of three hung control planes do not restart their grace peri
   expect(told).not.toContain("has not been silent for its grace period");
 });
 
+test.each([4, 5, 14])("a reset time that is missed twice in a row costs no second grace period (seed %i)", async (seed) => {
+  const site = { ...siteWith({ misses: 0.1, seed }), machines: 4, slowBoots: true, pace: "leases" };
+  const { story } = await simulate(lasting(8, [happening(120, "hangs", "worker-1")], site), { settles: false });
+  expect(story.join("\n")).toContain('intent "power off"');
+});
+
 test("a machine that has lost power with its BMC is reported, and serves without a power cycle once the power is back", async () => {
   const happenings = [happening(120, "loses power with its BMC", "worker-1", 2400)];
   const history = lasting(45, happenings, { ...siteWith({ requestMs: 2500 }), predictions: true });

@@ -159,7 +159,9 @@ async function readBmc(machine: string, watch: LossWatch, withActivity: boolean,
     (await bmc.capabilities()).has("last-reset") ? await askTwice(() => bmc.lastReset()) : undefined;
   const signalsAt = history.mono();
   const needsReset = seen.lastReset === undefined || !provesNoRestart(seen, signals);
-  const lastReset = needsReset ? await ifAnswered(readReset) : undefined;
+  // Without the reset time, a missed call counts as a start and costs a whole grace period, so it is worth a second round.
+  const readAgain = (error: unknown): Promise<string | undefined> => (isMissedReading(error) ? readReset() : Promise.reject(error));
+  const lastReset = needsReset ? await ifAnswered(() => readReset().catch(readAgain)) : undefined;
   return { activity, status, signals, signalsAt, lastReset, gapMs: watch.gapMs };
 }
 
