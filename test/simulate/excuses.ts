@@ -1,6 +1,7 @@
 import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { type Site, takesAway } from "./invariants.ts";
+import type { SeenRun } from "./observed.ts";
 import type { Scene } from "./scene.ts";
 import { isUnplugged } from "./slow-bmcs.ts";
 
@@ -102,8 +103,12 @@ export function createExcuses(scene: Scene) {
   const hasSecondFault = ({ at, box }: Prediction): boolean => {
     const isOther = (failure: { machine: string; at: number }): boolean =>
       failure.machine === box.name ? failure.at > at : failure.at >= at - unnoticedMs.site;
+    // A site's function that was already working on the machine, and then fails, leaves it quarantined.
+    const failsLater = (run: SeenRun): boolean =>
+      run.isOfSite && run.machine === box.name && run.failed && run.acts.size > 0 && run.asked < at && (run.ended ?? 0) > at;
     return (
       observed.failures.some(isOther) ||
+      observed.runs.values().some(failsLater) ||
       hasChanged(site, at - unnoticedMs.site) ||
       concerned(box).some((name) => hasChanged(name, at - unnoticedMs.machine))
     );

@@ -47,11 +47,11 @@ export function timeFailover(box: FakeMachine, why: Why | undefined, scene: Scen
   };
   look();
 
-  const compare = (realMs: number, predictedMs: number | undefined, delayMs = 0): string | undefined => {
+  const compare = (realMs: number, predictedMs: number | undefined, delayMs = 0, mayBeEarly = false): string | undefined => {
     const real = `the pod stayed on ${box.name} for ${seconds(realMs)}`;
     if (predictedMs === undefined) return `${real}, and \`why\` predicted no time`;
     const slackMs = tolerance * predictedMs + world.api.watchMs;
-    const isOnTime = realMs >= predictedMs - slackMs && realMs <= predictedMs + slackMs + delayMs;
+    const isOnTime = (mayBeEarly || realMs >= predictedMs - slackMs) && realMs <= predictedMs + slackMs + delayMs;
     return isOnTime ? undefined : `${real}, and \`why\` predicted ${seconds(predictedMs)}`;
   };
   return () => {
@@ -61,9 +61,11 @@ export function timeFailover(box: FakeMachine, why: Why | undefined, scene: Scen
     const reloads = (scene.reloads - reloadsBefore) / scene.processes.filter(({ state }) => state === "up").length;
     const delayMs = missed * missedCall.ms + (missed * missedCall.requests + reloads * requestsPerReload) * requestMs;
     const predictedMs = why?.failover?.hungMs;
+    // Whether a slow BMC shows its boot stage often enough depends on its other requests, so `why` does not count on that.
+    const mayBeEarly = box.bmc.bootSignal?.kind === "stage" && requestMs >= 1000 && why?.failover?.signal === undefined;
     return {
       summary: `freed after ${seconds(failoverMs)}, predicted ${seconds(predictedMs ?? 0)} (${requestMs} ms a request, ${missed} missed)`,
-      failover: compare(failoverMs, predictedMs, delayMs),
+      failover: compare(failoverMs, predictedMs, delayMs, mayBeEarly),
       eviction: isEvictionDue ? compare(evictionMs, why?.eviction?.afterMs) : undefined,
     };
   };

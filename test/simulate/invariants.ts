@@ -2,6 +2,7 @@ import type { FakeWorld } from "#functions/testing/mod.ts";
 import { hasMoved } from "#functions/testing/symptoms.ts";
 import { askedAbout, type Shown } from "./attention.ts";
 import type { Down, Observed, SeenRun, Sent } from "./observed.ts";
+import type { Scene } from "./scene.ts";
 import { ago } from "./story.ts";
 
 const secondMs = 1000;
@@ -12,6 +13,8 @@ const hourMs = 60 * minuteMs;
 export interface Site {
   readonly world: FakeWorld;
   readonly observed: Observed;
+  /** Given to the invariants of requests. */
+  readonly bmcs?: Scene["bmcs"];
 }
 
 export const takesAway = new Set(["force-off", "mains-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
@@ -55,7 +58,7 @@ function longestChain(times: readonly number[]): number {
 /** Invariants that are checked when a request reaches a machine. Each returns a description of the violation, if there is one. */
 export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   /** A second restart is allowed only if the first one did not happen, or if a person asks for it. */
-  "no machine is started anew twice for one reason"(sent, { observed, world }) {
+  "no machine is started anew twice for one reason"(sent, { bmcs, observed, world }) {
     if (!takesAway.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
     if (!run || (run.function !== "node-lost" && run.function !== "power-cycle")) return undefined;
@@ -65,6 +68,9 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       // Without the API and a BMC, nothing shows a start at another address, or one that is still in its firmware.
       const box = world.machine(sent.machine);
       if (observed.except("unseen-restart", !world.api.reachable && !box.facts.bmc && (hasMoved(box) || !box.up()))) return undefined;
+      // Nor can a slow BMC show a start that came before its first answer.
+      const isBeforeFirstAnswer = sent.at - box.uptimeMs() - run.asked < (bmcs?.traitsOf(box.name).requestMs ?? 0);
+      if (observed.except("unseen-restart", isBeforeFirstAnswer && !box.up())) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ acts, ended = 0, failed, machine }: SeenRun) =>
         failed && acts.size > 0 && machine === sent.machine && ended > run.asked;
