@@ -17,7 +17,7 @@ import { findUntrueReadiness, readinessIsTrue } from "./true-obstacles.ts";
 
 export const matchesWhenSettled = "in a settled site, the outcome of a hang matches the readiness before it";
 export const unprotectedIsListed = "in a settled site, a machine that is not protected is on the list, unless someone chose that";
-export const apiReturns = "in a settled site, the API is back once people have followed Lightsout's advice";
+const apiReturns = "in a settled site, the API is back once people have followed Lightsout's advice";
 export const reloadDelaysNothing = "a reload delays no recovery";
 
 /** The end of a history, in which only lasting faults remain and then one machine hangs. */

@@ -24,7 +24,13 @@ const unplugged = new WeakSet<FakeMachine>();
 
 export const isUnplugged = (box: FakeMachine): boolean => unplugged.has(box);
 
-/** Ends the happening "loses power with its BMC". */
+/** Takes the mains from the machine, and so from its BMC. */
+export function unplug(box: FakeMachine): void {
+  unplugged.add(box);
+  box.feed(false);
+}
+
+/** Undoes `unplug`. */
 export function plugIn(box: FakeMachine): void {
   if (unplugged.delete(box)) box.feed(box.outlets.length === 0 || box.outlets.some((outlet) => outlet.isOn()));
 }
@@ -36,8 +42,7 @@ export const withDarkBmcs = {
       const box = world.machine(machine);
       if (box.power() === "off") return;
       observed.failed(machine);
-      unplugged.add(box);
-      box.feed(false);
+      unplug(box);
       later(lasts, () => plugIn(box));
     },
     tell: (happening) => `if ${happening.machine} is on: it loses its power, and so does its BMC, ${forDuration(happening)}`,

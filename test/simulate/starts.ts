@@ -1,3 +1,4 @@
+import { plugIn, unplug } from "./slow-bmcs.ts";
 import { hourMs } from "#events";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import { forDuration } from "./faults.ts";
@@ -32,8 +33,8 @@ export const withStarts = {
     happen({ later, observed, world }, { lasts, nth }) {
       for (const box of world.machines().filter((one) => isHit(one, nth) && one.power() === "on")) {
         observed.failed(box.name);
-        box.feed(false);
-        later(lasts, () => box.feed(box.outlets.length === 0 || box.outlets.some((outlet) => outlet.isOn())));
+        unplug(box);
+        later(lasts, () => plugIn(box));
       }
     },
     tell: (happening) => `${happening.nth % 2 === 0 ? "all machines" : "cp-1 and cp-2"} lose their mains ${forDuration(happening)}`,

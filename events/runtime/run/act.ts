@@ -12,7 +12,7 @@ import { attemptsOf, latest, outcome, outcomesOf, park, positionWithRetry, uncou
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { isWaitingInStep, noteExecuting } from "./crashes.ts";
 import { inSlot, unlessEnded, withinTime } from "./limited-work.ts";
-import { limitsOf } from "./limits.ts";
+import { backstop, limitsOf } from "./limits.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
 import { withSlot } from "./slots.ts";
@@ -24,6 +24,8 @@ type Outcome = Extract<Fact, { is: "outcome" }>;
 
 /** If an act waits longer than this for a slot, the machine is observed and the guards are asked again. */
 const judgedForMs = 5000;
+/** If the guards take longer than this, the conditions of an act are checked again. */
+const observedForMs = 20_000;
 /** The shortest pause after an action was too late to be sent, or was refused temporarily. Retrying sooner has crashed BMCs. */
 const againMs = 5000;
 /** The pause after a temporary refusal grows the longer the refusals last, up to this limit. */
@@ -136,6 +138,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   context.control.boundary();
   if (!before) return "unobservable";
   if (before.is === "not-done") refuseIfUnanswered(context, act);
+  const observedAt = clock.mono();
   const verdicts = await judge(context, step, act, before);
   if (!verdicts) return undefined;
   if (before.is === "done") {
@@ -148,6 +151,9 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
     await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen, ...(code && { code }), position });
     return undefined;
   }
+  // On a slow BMC the guards take a minute, in which the act may have become needless. An act with short limits is in haste.
+  const isStale = act.before && times.observeMs >= milliseconds(backstop) && clock.mono() - observedAt > observedForMs;
+  if (isStale && (await observeAgain(context, act, times))?.is !== "not-done") return undefined;
   const judged = clock.mono();
   // Waits for a slot before the intent is written: a request must be sent within seconds of its intent, and a mass outage fills the slots.
   const slot = Promise.withResolvers<void>();
@@ -179,9 +185,13 @@ interface Judged {
   readonly verdicts: readonly Verdict[];
 }
 
-async function judgeAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
+function observeAgain(context: RunContext, act: Act, times: Times): Promise<Observation | undefined> {
   const look = (leftBehind: AbortSignal) => withinTime(context, times.observeMs, act.before ?? act.observe, leftBehind);
-  const before = await unlessEnded(context, look).catch(() => undefined);
+  return unlessEnded(context, look).catch(() => undefined);
+}
+
+async function judgeAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
+  const before = await observeAgain(context, act, times);
   const verdicts = before?.is === "not-done" ? await stillAllowed(context, step, act, before) : undefined;
   return before && verdicts && { before, verdicts };
 }

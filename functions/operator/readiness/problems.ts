@@ -9,15 +9,24 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const { name } = first.facts.machine;
   const { code } = first.readiness;
   const flags = first.needsForcedDrill ? ["--force-off"] : [];
+  const needsDrill = code === "drill-lapsed" || (code === "bmc-disproved" && !isDistrusted(first.facts.power));
+  const down = needsDrill ? controlPlaneDownBeside(first, all) : undefined;
+  // The guard `quorum` would refuse the drill now.
+  if (down) return { hands: `Bring ${down} back first, then drill ${name}`, commands: [lightsout("why", down), lightsout("drill", name, ...flags)] };
   if (code === "drill-lapsed") return { commands: [lightsout("drill", name, ...flags), lightsout("machines")] };
-  if (code === "bmc-disproved" && !isDistrusted(first.facts.power))
-    return { commands: [lightsout("drill", name), lightsout("doctor", name)] };
+  if (needsDrill) return { commands: [lightsout("drill", name), lightsout("doctor", name)] };
   if (code === "bmc-disproved") {
     const hands = "Check that the BMC belongs to this machine. Then restart the BMC or update its firmware, and run a drill";
     return { hands, commands: [lightsout("doctor", name), lightsout("restart-bmc", name), lightsout("drill", name)] };
   }
   if (code === "budget") return { commands: [lightsout("runs"), lightsout("why", name)] };
   return { commands: [lightsout("doctor"), lightsout("why", name)], ...(code === "identity" && identityFix(first, all)) };
+}
+
+/** If `one` is a control plane: the name of another whose Node is not Ready. */
+function controlPlaneDownBeside(one: Surveyed, all: readonly Surveyed[]): string | undefined {
+  if (one.facts.machine.role !== "control-plane") return undefined;
+  return all.find(({ facts: { machine, node } }) => machine.role === "control-plane" && node && node.ready !== "true")?.facts.machine.name;
 }
 
 /** Whether the machine serves and nobody works on it. Any other machine has its own problem listed, or an operator knows about it. */

@@ -132,14 +132,19 @@ export async function withFailureTimes(
   if (isBeyondMost(outage.lost.length, limits)) return outage;
   const { clock, incidents, ledger } = sources;
   const unknownSince = new Map(nodes.filter(isUnknown).map(({ machine, readySince }) => [machine, readySince]));
+  const justFailedAt = new Map<string, number>();
   const times = outage.lost.map(async ({ name }): Promise<[string, number | undefined]> => {
     const [entry, incident] = await Promise.all([ledger.of(name), incidents.of(name)]);
-    // A machine whose recovery has just failed gets no time, so it counts as simultaneous with any other failure.
-    if (hasJustFailed(entry, clock.now())) return [name, undefined];
+    if (hasJustFailed(entry, clock.now())) justFailedAt.set(name, Date.parse(entry.quarantine?.since ?? ""));
     const renewal = lastRenewal(sources, name);
     return [name, failureTime({ renewal, incident, unknownSince: unknownSince.get(name), switchedAt: entry.switched?.at })];
   });
-  return { ...outage, failedAt: new Map(await Promise.all(times)) };
+  const dated = await Promise.all(times);
+  const failedAt = new Map(dated);
+  // A machine whose recovery has just failed gets no time, so it counts as simultaneous with others, unless they all failed long before.
+  for (const [name, since] of justFailedAt)
+    if (dated.length === 1 || dated.some(([other, at = since]) => other !== name && at >= since - failedMs)) failedAt.set(name, undefined);
+  return { ...outage, failedAt };
 }
 
 /**

@@ -227,7 +227,8 @@ function isOvertaken(by: Rival, holder: Rival): boolean {
   if (holder.function === "wake") return false;
   // Until etcd runs, the cluster cannot show that a machine has returned.
   if (holder.function === "etcd-bootstrap") return false;
-  if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
+  const waits = onlyWaits(holder.entries) || (waitsForStorage(holder) && !isOrder(holder));
+  if (!recoveries.includes(holder.function)) return isLoss(by) && waits && lastDisruption(holder.entries) === undefined;
   return by.function === "recover" && holder.function === "node-lost" && lastDisruption(holder.entries) === undefined;
 }
 
@@ -297,6 +298,12 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   const last = lastProgress(entries);
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
+}
+
+/** Whether a run waits for healthy storage, which may take until the recovery of its own machine. */
+function waitsForStorage({ entries }: Rival): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.guard === "storage";
 }
 
 /** Whether a restart that a site's function or a program requested is waiting for the restarts of other machines. */

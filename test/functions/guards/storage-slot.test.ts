@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import rebuild from "#functions/install/rebuild.ts";
+import drill from "#functions/power/drill.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
+import nodeLost from "#functions/recovery/node-lost.ts";
 import rollout from "#functions/upgrade/rollout.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
 import { controlPlanes } from "../clusters.ts";
-import { startRig } from "../rig.ts";
+import { shows, startRig } from "../rig.ts";
 
 const functions = [rollout, upgrade, rebuild, powerCycle];
 
@@ -26,4 +28,17 @@ test.each([
   await rig.clock.sleep(86_400_000);
   const [one, other] = [await rig.summary(mend), await rig.summary(up)];
   expect([one?.status, one?.reason], `the upgrade: ${other?.reason}`).toEqual(["finished", end]);
+});
+
+test("a run that waits for healthy storage does not keep its hung machine from being recovered", async () => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions: [drill, nodeLost], watch: ["recovery"] });
+  Object.assign(rig.world.storage, { replicated: true, healthy: false });
+  await rig.clock.sleep(60_000);
+  const run = await rig.say("drill-requested", { machine: "gpu-02" });
+  await rig.answer(run, true);
+  await shows(rig, run, "the storage is not healthy");
+  const box = rig.world.machine("gpu-02");
+  box.hang();
+  await rig.until("it is recovered", () => box.did.on === 1 && box.isReady());
+  expect([await rig.ended(run), box.did.drain]).toEqual(["superseded", 0]);
 });

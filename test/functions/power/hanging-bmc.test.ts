@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { rack, startRig } from "../rig.ts";
+import { createSlowDevices } from "../slow-devices.ts";
 
 const machine = "gpu-02";
 const never = () => new Promise(() => undefined);
@@ -39,4 +40,16 @@ test("hanging probes do not keep other runs from their slots", async () => {
   expect(probed.size).toBe(32);
   await rig.clock.sleep(10_000);
   expect(probed.size).toBe(40);
+});
+
+test("a hard power cycle spares a machine that returns while the guards read its slow BMC", async () => {
+  const rig = await startRig({ machines: rack.slice(0, 3), devices: createSlowDevices({ requestMs: 6000 }) });
+  const box = rig.world.machine("gpu-02");
+  box.hang();
+  const run = await rig.say("power-cycle", { machine: box.name, hard: true });
+  await rig.until("it is cordoned", () => box.node.unschedulable);
+  box.host.bootMs = 10_000;
+  box.panic(25_000);
+  await rig.ended(run);
+  expect([box.writes, box.isReady(), box.node.unschedulable]).toEqual([[], true, false]);
 });

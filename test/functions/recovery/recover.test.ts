@@ -124,7 +124,7 @@ test("a plan during a storm says what would be done, and does nothing", async ()
     expect.arrayContaining(["cordon", "power off", "taint it out of service", "power on"]),
   );
   // The machine is still on, so this check would refuse if the plan made it.
-  expect(plan?.steps).toContainEqual({ step: "read Off a second time", what: "assumes that it passes" });
+  expect(plan?.steps).toContainEqual(expect.objectContaining({ step: "read Off a second time", what: "assumes that it passes" }));
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);
 });
 

@@ -119,3 +119,14 @@ test("an API that fails before any grace period ends is a problem until one does
   await pass(2);
   expect([await problems("cluster-unstable"), await readiness()]).toEqual([[], ["recover", ...fiveProtected]]);
 });
+
+test("a failed recovery is no mass failure together with a failure from hours before", async () => {
+  const { boxes, pass, rig, storms } = await smallSite();
+  boxes[0].sickness.begin("dead-kubelet");
+  await pass(75);
+  boxes[2].host.neverBoots = true;
+  boxes[2].hang();
+  await rig.until("its recovery fails", async () => (await rig.runtime.ledger.of(boxes[2].name)).quarantine);
+  await pass(3);
+  expect(await storms()).toEqual([]);
+});

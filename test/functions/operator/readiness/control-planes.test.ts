@@ -89,3 +89,12 @@ test("the only control plane is protected, although the kubeconfig names it", as
   expect(await site.status()).toMatchObject({ ok: true, problems: [], unprotected: [] });
   expect(await outcomeOfHang(site)).toBe("recover");
 });
+
+test("the drill of a control plane is not the first advice while another is down", async () => {
+  const site = await startSite();
+  plane(site).bmc.identity = { firmware: "2.0" };
+  site.world.machine("cp-2").sickness.begin("dead-kubelet");
+  await site.pass(15);
+  const entry = (await site.status()).problems.find(({ id }) => id === "unprotected/drill-lapsed");
+  expect(entry).toMatchObject({ hands: "Bring cp-2 back first, then drill cp-1", commands: ["lightsout why cp-2", "lightsout drill cp-1"] });
+});
