@@ -141,9 +141,12 @@ export async function withFailureTimes(
   });
   const dated = await Promise.all(times);
   const failedAt = new Map(dated);
-  // A machine whose recovery has just failed gets no time, so it counts as simultaneous with others, unless they all failed long before.
-  for (const [name, since] of justFailedAt)
-    if (dated.length === 1 || dated.some(([other, at = since]) => other !== name && at >= since - failedMs)) failedAt.set(name, undefined);
+  // A machine whose recovery has just failed gets no time, so it counts as simultaneous with any other failure. If the others all failed
+  // long before, it counts as failing now, and so only together with the next failure.
+  for (const [name, since] of justFailedAt) {
+    const hasCompany = dated.some(([other, at = since]) => other !== name && at >= since - failedMs);
+    failedAt.set(name, hasCompany ? undefined : clock.now());
+  }
   return { ...outage, failedAt };
 }
 

@@ -121,12 +121,12 @@ test("an API that fails before any grace period ends is a problem until one does
 });
 
 test("a failed recovery is no mass failure together with a failure from hours before", async () => {
-  const { boxes, pass, rig, storms } = await smallSite();
+  const { boxes, pass, readiness, rig, storms } = await smallSite();
   boxes[0].sickness.begin("dead-kubelet");
   await pass(75);
   boxes[2].host.neverBoots = true;
   boxes[2].hang();
   await rig.until("its recovery fails", async () => (await rig.runtime.ledger.of(boxes[2].name)).quarantine);
-  await pass(3);
-  expect(await storms()).toEqual([]);
+  await pass(15);
+  expect([await storms(), (await readiness())[4]]).toEqual([[], "storm"]);
 });
