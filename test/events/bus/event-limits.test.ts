@@ -28,7 +28,8 @@ const excessive = [
 async function emitted(data: object, prepare = (_) => undefined) {
   const site = await startWith([...listeners, own("sender", ping, ({ step }) => step.emit("send", bridged, data))]);
   prepare(site);
-  const { runs } = await site.worker.accept({ type: "ping", data: { machine: "m" }, origin: "external", source: "test" });
+  const [{ name: machine }] = site.world.machines();
+  const { runs } = await site.worker.accept({ type: "ping", data: { machine }, origin: "external", source: "test" });
   await site.pass(1);
   return { end: (await site.journal(runs[0])).at(-1), stored: await site.runtime.bus.since(bridged, "bridge", 0) };
 }
