@@ -41,7 +41,8 @@ interface Attempt {
 /** Does what a command of another program does to the fakes. Returns `undefined` for a command that it does not know. */
 function typeElsewhere(command: string, { observed, world }: Scene): Typed | undefined {
   if (/^talosctl -n \S+ (etcd (members|status|alarm list)$|logs )/.test(command)) return { exit: 0, out: "" };
-  const [, verb, name] = /^kubectl (cordon|uncordon|taint node) (\S+)/.exec(command) ?? /^talosctl -n (?=\S+ (reboot)$)(\S+)/.exec(command) ?? [];
+  const [, verb, name] =
+    /^kubectl (cordon|uncordon|taint node) (\S+)/.exec(command) ?? /^talosctl -n (?=\S+ (reboot)$)(\S+)/.exec(command) ?? [];
   const box = world.machines().find(({ facts }) => facts.node === name);
   if (!box) return undefined;
   if (verb === "reboot" ? box.answers() !== "running" : !world.api.reachable || !box.node.exists) return { exit: 1, out: "no answer" };

@@ -1,9 +1,9 @@
-import { plugIn, unplug } from "./slow-bmcs.ts";
 import { hourMs } from "#events";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import { forDuration } from "./faults.ts";
 import type { Kind } from "./happenings.ts";
 import { type requestInvariants, takesAway } from "./invariants.ts";
+import { plugIn, unplug } from "./slow-bmcs.ts";
 import { ago } from "./story.ts";
 
 export const noBootIsCut = "no recovery cuts a machine within its boot time after a start";

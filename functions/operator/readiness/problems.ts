@@ -12,7 +12,11 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const needsDrill = code === "drill-lapsed" || (code === "bmc-disproved" && !isDistrusted(first.facts.power));
   const down = needsDrill ? controlPlaneDownBeside(first, all) : undefined;
   // The guard `quorum` would refuse the drill now.
-  if (down) return { hands: `Bring ${down} back first, then drill ${name}`, commands: [lightsout("why", down), lightsout("drill", name, ...flags)] };
+  if (down)
+    return {
+      hands: `Bring ${down} back first, then drill ${name}`,
+      commands: [lightsout("why", down), lightsout("drill", name, ...flags)],
+    };
   if (code === "drill-lapsed") return { commands: [lightsout("drill", name, ...flags), lightsout("machines")] };
   if (needsDrill) return { commands: [lightsout("drill", name), lightsout("doctor", name)] };
   if (code === "bmc-disproved") {

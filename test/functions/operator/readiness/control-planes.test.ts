@@ -96,5 +96,8 @@ test("the drill of a control plane is not the first advice while another is down
   site.world.machine("cp-2").sickness.begin("dead-kubelet");
   await site.pass(15);
   const entry = (await site.status()).problems.find(({ id }) => id === "unprotected/drill-lapsed");
-  expect(entry).toMatchObject({ hands: "Bring cp-2 back first, then drill cp-1", commands: ["lightsout why cp-2", "lightsout drill cp-1"] });
+  expect(entry).toMatchObject({
+    hands: "Bring cp-2 back first, then drill cp-1",
+    commands: ["lightsout why cp-2", "lightsout drill cp-1"],
+  });
 });
