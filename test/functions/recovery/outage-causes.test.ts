@@ -44,7 +44,7 @@ test.for([
 
 test("why says that a machine that was shut down for a battery starts again by itself", async () => {
   const { box, pass, rig } = await startSite();
-  await rig.runtime.ledger.change(box.name, shed);
+  await rig.runtime.ledger.change(box.name, (entry) => ({ ...shed(entry), since: new Date(rig.clock.now()).toISOString() }));
   box.press("off");
   await pass(3);
   expect((await operatorOf(rig).why(box.name)).answer).toMatch(/UPS rack is on battery.*Lightsout starts it again/);
