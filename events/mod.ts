@@ -112,7 +112,7 @@ export {
 } from "./observed/power-failure.ts";
 export {
   type GapFinding,
-  hasStartedAfterLongSilence,
+  mayBeUnderRepair,
   type Life,
   type LifeMark,
   mayBeBooting,

@@ -150,9 +150,9 @@ export function possibleBoot(life: Life | undefined, graceMs: number, now: Dated
 export const mayBeBooting = (life: Life | undefined, graceMs: number, now: Dated): number | undefined =>
   possibleBoot(life, graceMs, now)?.until;
 
-/** Whether the machine is on, and was started during or after a long silence of its BMC. */
-export const hasStartedAfterLongSilence = (life: Life | undefined): boolean =>
-  life?.longSilence?.hasStarted === true && life.mark.power === "on";
+/** Whether the machine is on, and a start during or after a long silence of its BMC has not been ruled out. */
+export const mayBeUnderRepair = (life: Life | undefined): boolean =>
+  life?.longSilence !== undefined && life.longSilence.hasStarted !== false && life.mark.power === "on";
 
 /** What each sign says about the machine, to follow "it". */
 export const startTexts: Readonly<Record<StartSign, string>> = {

@@ -10,6 +10,7 @@ import { whyNeedless } from "../shared/rules/quorum-loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { bringBack, finishingRestart, type RestartPorts } from "../shared/steps/bring-back.ts";
 import { checkRecovered } from "../shared/steps/checks.ts";
+import { withLastReading } from "../shared/steps/last-reading.ts";
 import { cutMains } from "../shared/steps/mains.ts";
 import { forceOff, stayOff } from "../shared/steps/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "../shared/steps/service.ts";
@@ -81,7 +82,8 @@ export default defineRunbook(
 
 /** Forces the machine off through its outlets or its BMC. Nothing is sent if the machine responds or quorum is back at the last moment. */
 async function forceOffWhileSilent(machine: string, step: Step, ports: Ports): Promise<Pick<ActOutcome, "code" | "result" | "seen">> {
-  const whileSilent: Adapt = (act) => unlessNeedless(async (signal) => whyNeedless(machine, await askQuorum(ports, signal)) ?? null, act);
+  const whyNot = async (signal: AbortSignal): Promise<string | null> => whyNeedless(machine, await askQuorum(ports, signal)) ?? null;
+  const whileSilent: Adapt = (act) => unlessNeedless(whyNot, step.self.isPlan ? act : withLastReading(act, ports));
   return isCutByOutlets(ports.inventory.machine(machine))
     ? await cutMains(machine, step, withoutNodes(machine, ports), { first: whileSilent })
     : await step.act("power off", whileSilent(forceOff(machine, ports)));

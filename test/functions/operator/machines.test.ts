@@ -23,6 +23,8 @@ machines:
   const { machines } = parseConfig(text, { file: "lightsout.yaml", folder: "/", env: { PW: "calvin-and-hobbes" } });
   const powers = createPowers({ machines, clock, pins: { get: async () => undefined, set: async () => undefined } });
   onTestFinished(() => powers.close());
+  // On a busy host, loading the driver can take longer than a list waits for a BMC.
+  await powers.of("gpu-01").capabilities();
   const { runtime, world, worker } = await startRig({ machines: ["gpu-01"] });
   const { clock: now, settings, site } = runtime;
   const power = withAttestations({ powers, os: world.ports.os, settings, clock: now, site, accept: worker.accept });

@@ -56,7 +56,8 @@ test("once it reads On again, it frees volumes after a cut that it follows, and 
   expect(await problems()).toEqual(["normal unprotected"]);
   box.hang();
   await rig.until("it is back", () => box.did.on > 0 && serves(box));
-  await pass(120);
+  // The next power reading and the next readiness survey can each be a minute away.
+  await pass(300);
   expect([box.did.taint, (await seen())?.disproved, await problems()]).toEqual([1, undefined, []]);
 });
 

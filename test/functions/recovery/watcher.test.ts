@@ -146,6 +146,17 @@ test("a machine that stays hung during a long silence of its BMC is recovered wi
   expect(await rig.ended(await recovery())).toBe("ok");
 });
 
+test("after a long silence of its BMC, a machine whose boot signal cannot be read needs approval", async () => {
+  const { box, cuts, dropOut, pass, recovery, rig } = await siteWith("counter");
+  const about = { target: name, operation: "read the boot signals", effect: "none" } as const;
+  rig.world.ports.power.of(name).bootSignals = () => Promise.reject(new DeviceError("LO_BMC_REFUSED", about, "500"));
+  box.hang();
+  await dropOut(40 * 60);
+  await pass(900);
+  expect(cuts()).toBe(0);
+  expect(await rig.summary(await recovery())).toMatchObject({ status: "asking", reason: expect.stringContaining("may have been started") });
+});
+
 test("a recovery that waits is listed, also if the BMC answers every call but one", async () => {
   const { box, pass, recovery, rig } = await siteWith(null);
   const bmc = rig.world.ports.power.of(name);
