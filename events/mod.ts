@@ -297,6 +297,7 @@ export {
   switchedOffBy,
   withLife,
 } from "./state/ledger.ts";
+export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText } from "./state/manual-fence.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
 export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";

@@ -4,6 +4,7 @@ import { nodeLost, recoveryRequested } from "../catalogue/node.ts";
 import type { RunStatus } from "../runs/journal.ts";
 import { createRecords } from "../store/records.ts";
 import { type EventStore, encodeToken } from "../store/store.ts";
+import type { ManualFence } from "./manual-fence.ts";
 
 /** A lost machine, from the time when it leaves Ready until its return is proven. */
 export interface Incident {
@@ -44,6 +45,8 @@ export interface Incident {
   readonly suspects?: readonly string[];
   /** The workloads with a pod that had arrived only minutes before. Absent if the age of the pods is unknown. */
   readonly newcomers?: readonly string[];
+  /** Set while its recovery cannot cut the power, and depends on an operator. */
+  readonly manualFence?: ManualFence;
 }
 
 export interface Incidents {

@@ -1,0 +1,71 @@
+// If Lightsout cannot cut a lost machine's power, an operator is the fence. The recovery stores its progress in the machine's incident.
+import { type Action, lightsout } from "../problems/command.ts";
+import { listed } from "../util/text/words.ts";
+
+/** What a recovery that cannot cut the power needs from an operator. It is removed when that recovery ends. */
+export interface ManualFence {
+  /**
+   * - `check`: no pod waits for a fence, or a fence is not allowed now. The operator is only asked to check the machine.
+   * - `unplug`: the operator is asked to unplug the machine, and to confirm that.
+   * - `confirmed`: the pods and volumes are being freed, and the machine must stay unplugged.
+   * - `plug-in`: the fence is over, and the machine may be plugged in.
+   */
+  readonly stage: "check" | "unplug" | "confirmed" | "plug-in";
+  readonly cause: "no-bmc" | "silent-bmc" | "failed-wake";
+  /** The recovery. */
+  readonly run: string;
+  /** The pods that wait for the fence, as `namespace/name`. */
+  readonly pods: readonly string[];
+}
+
+/** The manual fence of an open incident. */
+export const manualFenceOf = (incident?: { readonly state: string; readonly manualFence?: ManualFence }): ManualFence | undefined =>
+  incident?.state === "open" ? incident.manualFence : undefined;
+
+/** The command that confirms that a machine is unplugged. No button may send it unless the operator has typed the machine's name. */
+export const confirmOffCommand = (machine: string): Action => lightsout("attest", machine, "off", "--reason", "it is unplugged");
+
+/** The parts of a message about a manual fence. */
+export interface ManualFenceText {
+  readonly what: string;
+  readonly why: string;
+  /** The manual step. */
+  readonly manual: string;
+}
+
+const causeTexts: Readonly<Record<ManualFence["cause"], string>> = {
+  "no-bmc": "It has no BMC, so Lightsout cannot cut its power",
+  "silent-bmc": "Its BMC does not respond either, so Lightsout cannot cut its power",
+  "failed-wake": "Wake-on-LAN did not start it, and Lightsout cannot cut its power",
+};
+
+const returnsByItself = "When it is back, Lightsout returns it to service";
+
+/** What operators are told at each stage. */
+export function manualFenceText(machine: string, { cause, pods, stage }: ManualFence): ManualFenceText {
+  const stuck = pods.length === 0 ? "" : `, and ${listed(pods)} ${pods.length === 1 ? "is" : "are"} stuck on it`;
+  const down = { what: `${machine} is not responding${stuck}`, why: causeTexts[cause] };
+  switch (stage) {
+    case "check":
+      return { ...down, manual: `Check the power, network cable and screen of ${machine}. ${returnsByItself}` };
+    case "unplug":
+      return {
+        ...down,
+        manual:
+          `Look at ${machine}. If it is dead or hung, unplug every power cord (laptop: also hold the power button until it is off; ` +
+          "VM: stop it). Then confirm, which frees its pods and volumes. Confirming while it runs can corrupt their data",
+      };
+    case "confirmed":
+      return {
+        what: `${machine} is confirmed off: leave it unplugged`,
+        why: "Lightsout is freeing its pods and volumes",
+        manual: `Leave ${machine} unplugged and off until you are told that you may plug it in`,
+      };
+    case "plug-in":
+      return {
+        what: `${machine} is down${stuck}. You may plug it in`,
+        why: pods.length === 0 ? "No pod waits for it any more" : "Lightsout could not free all of its pods",
+        manual: `Repair ${machine} if necessary, plug it in and power it on. ${returnsByItself}`,
+      };
+  }
+}
