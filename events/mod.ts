@@ -126,8 +126,9 @@ export { type ProblemKind, traitsOf } from "./problems/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./problems/list.ts";
 export { createAttention } from "./problems/list.ts";
 export type { LocalProblem } from "./problems/local-problems.ts";
-export { type Advice, type Problem, type ProblemSource, problemId } from "./problems/problem.ts";
+export { type Problem, type ProblemSource, problemId } from "./problems/problem.ts";
 export { renderProblem } from "./problems/render.ts";
+export type { Advice, ManualCode, Suggestion } from "./problems/suggestion.ts";
 export type { ActCode } from "./runs/act-code.ts";
 export { type Claim, createClaims } from "./runs/claims.ts";
 export type {

@@ -37,6 +37,8 @@ export interface Message {
   readonly machines: readonly string[];
   /** At most five, the most important first. A service that shows fewer leaves out the last. */
   readonly buttons: readonly Button[];
+  /** The manual step and the commands that `lines` shows, as data. */
+  readonly advice?: AttentionEntry["advice"];
   /** The command that explains the problem. `lines` has it too, if there is room. */
   readonly help?: string;
   /** The dashboard's page about the matter. */

@@ -1,4 +1,4 @@
-import { type AttentionEntry, createRecords, type EventStore, isSameJson } from "#events";
+import { type AttentionEntry, createRecords, type EventStore, isSameJson, type Suggestion } from "#events";
 import type { Question } from "../operator/port.ts";
 
 /** What one message is about: entries of the attention list that belong together, from the first of them until all have ended. */
@@ -11,6 +11,8 @@ export interface Notification {
   readonly severity: AttentionEntry["severity"];
   readonly text: string;
   readonly lines: readonly string[];
+  /** The manual step and the commands among `lines`. */
+  readonly advice?: readonly Suggestion[] | undefined;
   /** The command that explains the first problem of the message. */
   readonly help?: string | undefined;
   /** Who has answered what, oldest first. */

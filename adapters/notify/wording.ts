@@ -14,7 +14,7 @@ const maxShown = 5;
 export function describe(
   items: readonly Item[],
   policy: NotifyPolicy,
-): Pick<Notification, "text" | "lines" | "help"> & { readonly canApprove: boolean } {
+): Pick<Notification, "text" | "lines" | "advice" | "help"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
   const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
@@ -37,7 +37,8 @@ export function describe(
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`This request expires ${policy.localTime(Date.parse(until))}.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
-  return { text, lines, canApprove, help: (lead ?? first)?.help };
+  const advice = isOne ? first?.advice?.filter((one) => one.is === "manual" || lines.includes(one.text)) : undefined;
+  return { text, lines, advice, canApprove, help: (lead ?? first)?.help };
 }
 
 function headingOf(items: readonly Item[]): string {
@@ -64,7 +65,7 @@ export function messageOf(
   // A function's own text stays as it is.
   const [text = "", ...lines] = truncateLines(matter.notice ? written : written.map(withLocalTimes));
   const message = { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
-  return withHelp(message, matter.state === "open" ? matter.help : undefined);
+  return matter.state === "open" ? withHelp({ ...message, ...(matter.advice && { advice: matter.advice }) }, matter.help) : message;
 }
 
 /** Points a message to its troubleshooting entry. The line never displaces other text. */

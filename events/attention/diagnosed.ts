@@ -3,7 +3,8 @@
 
 import { type Command, isCommand, lightsout } from "../problems/command.ts";
 import { traitsOf } from "../problems/kinds.ts";
-import { type Advice, type Problem, problemId } from "../problems/problem.ts";
+import { type Problem, problemId } from "../problems/problem.ts";
+import type { Advice } from "../problems/suggestion.ts";
 import { listed } from "../util/text/words.ts";
 
 /** Why one machine does not serve, as far as the merge must know. */

@@ -4,6 +4,7 @@ import type { Clock } from "../util/clock.ts";
 import { isSameJson } from "../util/json.ts";
 import type { Action } from "./command.ts";
 import { type Problem, severities } from "./problem.ts";
+import type { Suggestion } from "./suggestion.ts";
 
 /** Something that needs a person. The entry stays on the list until its cause is over. */
 export interface AttentionEntry {
@@ -31,6 +32,8 @@ export interface AttentionEntry {
   readonly commands: readonly string[];
   /** The `lightsout` commands among `commands`, as data. Absent where `kind` is. */
   readonly actions?: readonly Action[];
+  /** `hands` and `commands` as one ordered list of data. Absent in a site's own entries, and in those of an earlier release. */
+  readonly advice?: readonly Suggestion[];
   /** The command that shows the troubleshooting entry for its kind, in a terminal or in chat. Absent in a site's own entries. */
   readonly help?: string;
   /** ISO 8601. */

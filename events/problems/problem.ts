@@ -1,19 +1,11 @@
-import type { Command } from "./command.ts";
 import type { ProblemKind } from "./kinds.ts";
+import type { Advice } from "./suggestion.ts";
 
 /** `urgent` cannot wait for the morning, `normal` can, `news` need only be read. */
 export type Severity = "urgent" | "normal" | "news";
 
 /** The most severe first. */
 export const severities: readonly Severity[] = ["urgent", "normal", "news"];
-
-/** What a person should do next. */
-export interface Advice {
-  /** Manual work that must come first, because no command helps before it. One sentence. */
-  readonly hands?: string;
-  /** Without `hands`, the first command is accepted now and helps. It never wipes a disk or overrides a guard. */
-  readonly commands: readonly Command[];
-}
 
 /** The machines that have the same fault. */
 export interface FaultGroup {

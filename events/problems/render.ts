@@ -2,6 +2,7 @@ import { commandText, isAction, lightsout } from "./command.ts";
 import { isProblemKind, traitsOf } from "./kinds.ts";
 import type { NewEntry } from "./list.ts";
 import { type Problem, problemId } from "./problem.ts";
+import { suggestionsOf } from "./suggestion.ts";
 
 /** The entry that people see for a problem. A command that is offered twice is shown once. */
 export function renderProblem(problem: Problem): NewEntry {
@@ -20,6 +21,7 @@ export function renderProblem(problem: Problem): NewEntry {
     ...(hands !== undefined && { hands }),
     commands: [...new Set(commands.map(commandText))],
     actions: [...actions.values()],
+    advice: suggestionsOf(problem),
     ...(isProblemKind(kind) && { help: commandText(lightsout("help problem", kind)) }),
     ...(since !== undefined && { since }),
     ...(faults && { faults }),

@@ -116,7 +116,8 @@ export async function explainMachine(
   const notable = lastNotable(runs);
   const recovery = incident && notable && recoverySummary((await readJournal(runtime.store, notable.summary.subject)).entries, incident);
   const answer = answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery);
-  return { ...found, answer };
+  const advice = found.attention[0]?.advice;
+  return { ...found, answer, ...(advice && { advice }) };
 }
 
 async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {

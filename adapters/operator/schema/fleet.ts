@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Accepted, AttentionEntry } from "#events";
-import { action } from "./action.ts";
+import { action, advice } from "./action.ts";
 import { sleepShadow } from "./capacity.ts";
 import { component, type Infer, named } from "./component.ts";
 import { timestamp, titled, verdict } from "./run.ts";
@@ -62,6 +62,7 @@ export const attentionEntry = component<AttentionEntry>()(
       commands: z.array(z.string()).describe("suggested commands, most likely first"),
       help: z.string().exactOptional().describe("the command that explains this kind of problem; see also GET /v1/problem-kinds/{kind}"),
       actions: z.array(action).exactOptional().describe("the lightsout commands among them, as data"),
+      advice: advice.exactOptional(),
       since: timestamp,
     })
     .describe("a problem that needs attention; clears when its cause is resolved"),

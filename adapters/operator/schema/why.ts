@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { advice } from "./action.ts";
 import { type Infer, named } from "./component.ts";
 import { crashSummary } from "./crashes.ts";
 import { attentionEntry } from "./fleet.ts";
@@ -79,6 +80,7 @@ export const why = named(
         )
         .describe("unfinished and recently finished runs, with the latest guard verdicts"),
       answer: z.string().describe("a one-sentence summary"),
+      advice: advice.exactOptional(),
     })
     .describe("why something was or was not done to a machine"),
 );
