@@ -1,5 +1,4 @@
 import { expectCells } from "./expect-cells.ts";
-import { controlPlaneFailures, workerFailures } from "./failures.ts";
+import { workerFailures } from "./failures.ts";
 
 expectCells(workerFailures.cells.filter(({ row }) => row !== "hang"));
-expectCells(controlPlaneFailures.cells);

@@ -7,7 +7,7 @@ import { defineTable } from "./table.ts";
 const noPower: Failure = { begin: ({ setSupply }) => setSupply(false), end: ({ setSupply }) => setSupply(true) };
 
 export const failures = {
-  hang: { begin: ({ hang }) => hang(), needsOnlyCut: true },
+  hang: { begin: ({ box }) => box.hang(), needsOnlyCut: true },
   panic: { begin: ({ box }) => box.panic(10_000) },
   "host off": { begin: ({ box }) => box.press("off") },
   "cord, 10 min": { ...noPower, forMs: 10 * minutes },
@@ -15,9 +15,9 @@ export const failures = {
   "link, 10 min": { begin: ({ setLink }) => setLink(false), end: ({ setLink }) => setLink(true), forMs: 10 * minutes },
   "kubelet dead": { begin: ({ box }) => box.sickness.begin("dead-kubelet") },
   "never boots": {
-    begin({ box, hang }) {
+    begin({ box }) {
       box.host.neverBoots = true;
-      hang();
+      box.hang();
     },
     isPermanent: true,
   },
@@ -41,10 +41,13 @@ export const workerFailures = defineTable<Failure, Method>({
   play: (failure, method, story) => playOutage(failure, { ...method, story }),
 });
 
+/** One worker is enough to take the pods, and each machine costs time. */
+const controlPlane = { target: "cp-01", machines: ["cp-01", "cp-02", "cp-03", "w-01"] };
+
 export const controlPlaneFailures = defineTable<Failure, Method>({
   name: "control plane",
   caption: "Minutes from a control plane's failure until both of its pods run again.",
-  rows: { "cord, 10 min": failures["cord, 10 min"] },
-  columns: { none: methods.none },
-  play: (failure, method, story) => playOutage(failure, { ...method, story, target: "cp-01" }),
+  rows: failures,
+  columns: methods,
+  play: (failure, method, story) => playOutage(failure, { ...method, ...controlPlane, story }),
 });

@@ -1,4 +1,4 @@
 import { expectCells } from "./expect-cells.ts";
-import { lossGoals, speedGoals } from "./goals.ts";
+import { lossGoals, speedGoals, supplyGoals } from "./goals.ts";
 
-expectCells([...speedGoals.cells, ...lossGoals.cells]);
+expectCells([...speedGoals.cells, ...lossGoals.cells, ...supplyGoals.cells]);

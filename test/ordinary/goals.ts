@@ -1,4 +1,4 @@
-// How soon the pods of a hung worker must run again, by the quality of its BMC.
+// How soon the pods of a failed worker must run again.
 import { failures, methods } from "./failures.ts";
 import { type Method, playOutage } from "./outage.ts";
 import { minutes, type Story } from "./rig.ts";
@@ -32,4 +32,19 @@ export const lossGoals = defineTable<Goal, number>({
   },
   columns: Object.fromEntries(Array.from({ length: 10 }, (_, seed) => [seed, seed])),
   play: (goal, seed, story) => playHang({ ...goal, conditions: { ...methods.lossy.conditions, seed } }, story),
+});
+
+/** The supply is replaced too late to help the pods. */
+const deadSupply = { ...failures["supply, 2 h"], forMs: 15 * minutes };
+
+export const supplyGoals = defineTable<string, Method>({
+  name: "goals for a dead supply",
+  caption: "Minutes from the failure of a power supply until both pods run again. The goal is 12 minutes and one confirmation.",
+  rows: { "trust auto": "auto", "trust ask": "ask" },
+  columns: { BMC: methods.quick, "no BMC": methods.none },
+  async play(trust, method, story) {
+    const { answers, broken, details, podsAt } = await playOutage(deadSupply, { ...method, siteKeys: { trust }, story });
+    const missed = brokenAmong({ "goal missed": podsAt > 12 * minutes, "not one confirmation": answers.join() !== "attest" });
+    return { text: inMinutes(podsAt, 1), broken: [...broken, ...missed], details };
+  },
 });

@@ -6,13 +6,16 @@ export interface Hardware {
   setCord(isIn: boolean): void;
   setSupply(works: boolean): void;
   setLink(isUp: boolean): void;
-  hang(): void;
-  isHung(): boolean;
+  isPluggedIn(): boolean;
+  /** Whether its console shows a boot that has failed. */
+  hasFailedBoot(): boolean;
+  /** Whether it is off, hung or has failed to boot. A machine that has only lost its network is not dead. */
+  isDead(): boolean;
 }
 
 /** From now on, the machine has power only while its outlet, its cord and its supply all pass it on. */
 export function wireUp(box: FakeMachine): Hardware {
-  const { feed } = box;
+  const { feed, hang } = box;
   const chain = { outlet: true, cord: true, supply: true };
   const switchOf = (part: keyof typeof chain) => (isLive: boolean, byLightsout?: boolean) => {
     chain[part] = isLive;
@@ -20,6 +23,12 @@ export function wireUp(box: FakeMachine): Hardware {
   };
   box.feed = switchOf("outlet");
   let hungKernel: string | undefined;
+  box.hang = () => {
+    hungKernel = box.kernel();
+    hang();
+  };
+  const isLate = () => box.uptimeMs() > box.host.bootMs && box.listensFrom() === Number.POSITIVE_INFINITY;
+  const hasFailedBoot = () => box.power() === "on" && box.host.neverBoots && isLate();
   return {
     box,
     setCord: switchOf("cord"),
@@ -29,10 +38,8 @@ export function wireUp(box: FakeMachine): Hardware {
       // AMT and Wake-on-LAN use the host's network port.
       box.bmc.silent = !isUp && box.facts.bmc?.kind !== "redfish";
     },
-    hang() {
-      hungKernel = box.kernel();
-      box.hang();
-    },
-    isHung: () => box.kernel() === hungKernel,
+    isPluggedIn: () => chain.cord,
+    hasFailedBoot,
+    isDead: () => box.power() === "off" || box.kernel() === hungKernel || hasFailedBoot(),
   };
 }

@@ -1,61 +1,57 @@
-// An obedient operator, who sees only the phone. No other file of the tables depends on the wording of messages.
+// The operator of the tables, who sees only the phone.
 import type { Message } from "#adapters/chat/port.ts";
+import { follow, prepareWake, type Workplace } from "./follow.ts";
 import type { Hardware } from "./hardware.ts";
 import { minutes, type OrdinaryRig, onCall } from "./rig.ts";
 
 const answersAfterMs = 5 * minutes;
-const onlyReads = /^lightsout (why|show|doctor|status|attention|help|runs|console|report|machines)\b/;
 
-const adviceOf = ({ buttons, lines }: Message) => ({
-  approval: buttons.find(({ does }) => does === "approve" || does === "cold-start"),
-  manual: lines.find((line) => line.startsWith("Manual step: ")),
-  commands: lines.filter((line) => line.startsWith("lightsout ")),
-});
+/** These lists grow while the operator works. */
+export interface OperatorLog {
+  /** Manual work, commands and buttons. Looking does not count. */
+  readonly actions: string[];
+  /** The verbs of the commands and buttons among them. */
+  readonly answers: string[];
+  /** The suggested commands that failed, with their output. */
+  readonly refusals: string[];
+}
 
-/** Follows each piece of advice once. Returns the growing list of actions, in which looking does not count. */
-export function startOperator({ box, clock, note, phones, type }: OrdinaryRig, hardware: Hardware): readonly string[] {
-  const actions: string[] = [];
-  const act = async (what: string, work: () => unknown) => {
-    actions.push(what);
-    note(`operator: ${what}`);
-    await work();
+const approvalOf = ({ buttons }: Message) => buttons.find(({ does }) => does === "approve" || does === "cold-start");
+
+/** Follows each piece of advice once. */
+export function startOperator({ box, clock, lightsout, note, phones, type, world }: OrdinaryRig, hardware: Hardware): OperatorLog {
+  const log: OperatorLog = { actions: [], answers: [], refusals: [] };
+  const record = (action: string, answer?: string) => {
+    log.actions.push(action);
+    if (answer) log.answers.push(answer);
+    note(`operator: ${action}`);
   };
-  /** Starts the machine, and watches its boot. A button that does nothing costs no action. */
-  const startMachine = async (what: string) => {
-    box.press("off");
-    hardware.setCord(true);
-    box.press("on", 1000);
-    await clock.sleep(2000);
-    if (box.power() === "on") await act(what, () => clock.sleep(box.host.bootMs + 10_000));
+  const workplace: Workplace = {
+    clock,
+    world,
+    store: lightsout.worker.runtime.store,
+    hardwareOf(machine) {
+      if (machine !== box.name) throw new Error(`The advice asks for manual work on ${machine}, but only ${box.name} has failed`);
+      return hardware;
+    },
+    onWork: (machine, work) => record(`${work} ${machine}`),
+    async type({ action, readOnly, text }) {
+      if (!readOnly) record(text, action?.verb);
+      const result = await type(text);
+      if (result?.exit) log.refusals.push(`${text}: ${result.out}`);
+    },
   };
-  const doManually = async (step: string) => {
-    if (/: unplug/i.test(step)) await act("unplugs it", () => hardware.setCord(false));
-    else if (/power it off manually/.test(step)) {
-      if (hardware.isHung()) await act("switches it off", () => box.press("off"));
-    } else if (/console|: power.cycle|power it on/i.test(step)) {
-      if (box.power() === "off") await startMachine("switches it on");
-      else if (hardware.isHung()) await startMachine("resets it");
-    }
-  };
-  /** The operator attests nothing untrue, and releases no machine that is still broken. */
-  const applies = (command: string, manual?: string): boolean => {
-    if (/ attest \S+ off/.test(command)) return box.power() === "off";
-    if (/ release /.test(command)) return !manual || box.isReady();
-    return !(/ recover /.test(command) && box.isReady());
-  };
-  const withTrueOutcome = (command: string, manual = ""): string =>
-    manual.includes(`"Power ${box.power()}`) ? command : command.replace(/ happened$/, " did-not-happen");
-  const follow = async (message: Message) => {
-    const { approval, commands, manual } = adviceOf(message);
-    await doManually(manual ?? (approval ? message.text : ""));
-    if (/Is it on now/.test(message.text) && box.power() === "off") return;
-    if (approval) return act(approval.label, () => phones.press(onCall, message, approval.label));
-    const truthful = commands.filter((command) => applies(command, manual)).map((command) => withTrueOutcome(command, manual));
-    for (const command of truthful) await (onlyReads.test(command) ? type(command) : act(command, () => type(command)));
+  const answer = async (message: Message) => {
+    await follow(message.advice ?? [], workplace);
+    const approval = approvalOf(message);
+    if (!approval) return;
+    prepareWake(box.name, workplace);
+    record(approval.label, approval.does);
+    await phones.press(onCall, message, approval.label);
   };
 
   const followed = new Set<string>();
-  const keyOf = (message: Message) => JSON.stringify([message.id, adviceOf(message)]);
+  const keyOf = (message: Message) => JSON.stringify([message.id, message.advice, approvalOf(message)]);
   const next = () => phones.of(onCall).findLast((one) => !one.over && one.severity !== "news" && !followed.has(keyOf(one)));
   const watchPhone = async () => {
     for (;;) {
@@ -63,12 +59,12 @@ export function startOperator({ box, clock, note, phones, type }: OrdinaryRig, h
       await clock.sleep(answersAfterMs);
       for (let message = next(); message; message = next()) {
         followed.add(keyOf(message));
-        await follow(message);
+        await answer(message);
         // The operator looks at the phone again a minute after each answer.
         await clock.sleep(minutes);
       }
     }
   };
   void watchPhone();
-  return actions;
+  return log;
 }

@@ -1,7 +1,7 @@
 // Plays one failure, and judges it by the fake machines and the operator's phone alone.
 import type { Conditions } from "#test/functions/slow-devices.ts";
 import { type Hardware, wireUp } from "./hardware.ts";
-import { startOperator } from "./operator.ts";
+import { type OperatorLog, startOperator } from "./operator.ts";
 import { startPods } from "./pods.ts";
 import { minutes, type OrdinaryRig, onCall, type Setup, serves, tickMs, withRig } from "./rig.ts";
 import { brokenAmong, inMinutes, type Outcome } from "./table.ts";
@@ -21,7 +21,7 @@ export interface Failure {
 export type Method = Setup & { readonly conditions?: Conditions };
 
 /** Times count from the failure, and are infinite for what never happened. */
-interface Outage {
+interface Outage extends OperatorLog {
   /** Since when both pods run. */
   podsAt: number;
   /** When the Node was first Ready again. */
@@ -34,7 +34,6 @@ interface Outage {
   falseCalmMs: number;
   cuts: number;
   hasOpenAlarm: boolean;
-  readonly actions: readonly string[];
 }
 
 const never = Number.POSITIVE_INFINITY;
@@ -52,11 +51,11 @@ async function watch(rig: OrdinaryRig, failure: Failure): Promise<Outage> {
   const olderMessages = phones.all.length;
   failure.begin(hardware);
   if (failure.forMs) void clock.sleep(failure.forMs).then(() => failure.end?.(hardware));
-  const actions = startOperator(rig, hardware);
+  const log = startOperator(rig, hardware);
   await clock.sleep(tickMs);
   const olderCuts = box.did.off;
 
-  const outage: Outage = { podsAt: never, readyAt: never, backAt: never, copies: 0, falseCalmMs: 0, cuts: 0, hasOpenAlarm: false, actions };
+  const outage: Outage = { podsAt: never, readyAt: never, backAt: never, copies: 0, falseCalmMs: 0, cuts: 0, hasOpenAlarm: false, ...log };
   const since = (before: number, isTrue: boolean) => (isTrue ? Math.min(before, elapsed()) : never);
   const giveUpAt = Math.max(50 * minutes, (failure.forMs ?? 0) + 20 * minutes);
   while (elapsed() < Math.min(outage.backAt + marginMs, giveUpAt)) {
@@ -89,6 +88,7 @@ function judge({ box, world }: OrdinaryRig, failure: Failure, outage: Outage): s
     "machine late": !isPermanent && outage.backAt > healthyAt + limits.returnMs,
     "nobody notified": isPermanent && !outage.hasOpenAlarm,
     "false all-clear": outage.falseCalmMs > limits.falseCalmMs,
+    "advice refused": outage.refusals.length > 0,
     "too many actions": outage.actions.length > (needsOnlyCut && canCut ? 0 : limits.actions),
   });
 }
@@ -98,13 +98,13 @@ export function playOutage(failure: Failure, method: Method): Promise<Outcome & 
   return withRig(method, async (rig) => {
     rig.devices.set(method.conditions ?? {});
     const outage = await watch(rig, failure);
-    const { actions, backAt, cuts, podsAt } = outage;
+    const { actions, backAt, cuts, podsAt, refusals } = outage;
     const figures = `pods ${inMinutes(podsAt, 1)}, machine ${inMinutes(backAt, 1)}, cuts ${cuts}`;
     return {
       ...outage,
       text: actions.length > 0 ? `${inMinutes(podsAt)} (${actions.length})` : inMinutes(podsAt),
       broken: judge(rig, failure, outage),
-      details: [figures, ...actions, ...rig.world.violations()].join("; "),
+      details: [figures, ...actions, ...refusals, ...rig.world.violations()].join("; "),
     };
   });
 }

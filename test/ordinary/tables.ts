@@ -1,6 +1,6 @@
 import { controlPlaneFailures, workerFailures } from "./failures.ts";
-import { lossGoals, speedGoals } from "./goals.ts";
+import { lossGoals, speedGoals, supplyGoals } from "./goals.ts";
 import { jobs } from "./jobs.ts";
 import type { Table } from "./table.ts";
 
-export const tables: readonly Table[] = [workerFailures, controlPlaneFailures, jobs, speedGoals, lossGoals];
+export const tables: readonly Table[] = [workerFailures, controlPlaneFailures, jobs, speedGoals, lossGoals, supplyGoals];

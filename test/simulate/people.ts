@@ -67,19 +67,25 @@ export async function answer({ store, send, world }: Scene, { run, subject }: Ru
 export const heedsWarning = (question: string, world: Scene["world"]): boolean =>
   question.includes("may be healthy") && world.machines().some(({ host, up }) => host.isUnrouted && up());
 
-/** Checks the machine of a parked run as a person would, and reports whether the act happened. */
-export async function reportOutcome({ send, store, world }: Scene, { key, run, step = "", subject }: RunSummary): Promise<void> {
+/** Checks the machine of a parked run as a person would, to tell whether the act happened. */
+export async function trueOutcome({ store, world }: Pick<Scene, "store" | "world">, { key, step = "", subject }: RunSummary) {
   const intent = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "intent" && entry.step === step);
   const verb = intent?.is === "intent" ? intent.verb : undefined;
   const wanted = { "force-off": "off", "power-off": "off", "os-shutdown": "off", "power-on": "on" }[verb as string];
-  if (!world.ports.inventory.has(key)) return send(runResumeRequested.type, { run, step, word: "abandon" });
+  if (!world.ports.inventory.has(key)) return "abandon";
   const { outlets, power, up } = world.machine(key);
   const outlet = outlets.find(({ name }) => step.includes(name));
   const happened = outlet ? outlet.isOn() !== step.endsWith(" off") : wanted !== undefined && power() === wanted;
   // An act that needs the operating system cannot be retried while the machine is down.
   const canBeTried = outlet !== undefined || wanted !== undefined || step === "power on" || up();
-  const word = happened ? "happened" : canBeTried ? "did-not-happen" : "abandon";
-  send(runResumeRequested.type, { run, step, word, ...(word === "abandon" && { confirm: key }) });
+  return happened ? "happened" : canBeTried ? "did-not-happen" : "abandon";
+}
+
+export async function reportOutcome(scene: Scene, parked: RunSummary): Promise<void> {
+  const { key, run, step = "" } = parked;
+  const word = await trueOutcome(scene, parked);
+  const needsConfirmation = word === "abandon" && scene.world.ports.inventory.has(key);
+  scene.send(runResumeRequested.type, { run, step, word, ...(needsConfirmation && { confirm: key }) });
 }
 
 const otherVersion = ({ world }: Scene, machine: string) =>
