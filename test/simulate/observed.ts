@@ -61,6 +61,7 @@ export interface SeenRun {
   offsAtEnd?: number;
   failed: boolean;
   ok: boolean;
+  isRefused?: boolean;
   /** Why it ended as it did. */
   reason?: string | undefined;
   /** The reason of a wake or a sleep that Lightsout has decided itself. */
@@ -297,6 +298,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       if (one.machine !== "") one.offsAtEnd = world().machine(one.machine).did.off;
       one.failed = fact.status === "failed";
       one.ok = fact.status === "ok";
+      one.isRefused = fact.status === "refused";
       one.reason = fact.reason;
       observed.pool.finished(one);
       // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A

@@ -1,5 +1,6 @@
 import type { AttentionEntry, Fact, RunName } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { follow, manualStepOf } from "#test/ordinary/follow.ts";
 import type { Shown } from "./attention.ts";
 import { causesOf, isMeantToServe } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
@@ -7,7 +8,7 @@ import { heedsWarning } from "./people.ts";
 import type { Scene } from "./scene.ts";
 import { mend } from "./sickness.ts";
 import { ago, type Story } from "./story.ts";
-import type { Typed } from "./terminal.ts";
+import { typeCommand, workplaceIn } from "./workplace.ts";
 
 export const adviceWorks =
   "an offered command is accepted, and following the advice ends with the machine serving or with an entry that says what hands must do";
@@ -29,6 +30,9 @@ const wipesOrOverrides = /^lightsout (rebuild|install|attest|trust)\b|--confirm|
 /** Orders that no storm and no budget holds back. */
 const passesLimits = /^lightsout (recover|repair|gpus repair) \S/;
 
+/** The entry's part of a manual fence. The operator reads these steps, because a thoughtless confirmation would be a lie. */
+const fenceStepOf = ({ advice }: AttentionEntry) => ["unplug", "plug-in"].find((code) => code === manualStepOf(advice)?.code);
+
 /** A command that was typed, and why it was not accepted. */
 interface Attempt {
   readonly at: number;
@@ -38,33 +42,13 @@ interface Attempt {
   refusal?: string;
 }
 
-/** Does what a command of another program does to the fakes. Returns `undefined` for a command that it does not know. */
-function typeElsewhere(command: string, { observed, world }: Scene): Typed | undefined {
-  if (/^talosctl -n \S+ (etcd (members|status|alarm list)$|logs )/.test(command)) return { exit: 0, out: "" };
-  const [, verb, name] =
-    /^kubectl (cordon|uncordon|taint node) (\S+)/.exec(command) ?? /^talosctl -n (?=\S+ (reboot)$)(\S+)/.exec(command) ?? [];
-  const box = world.machines().find(({ facts }) => facts.node === name);
-  if (!box) return undefined;
-  if (verb === "reboot" ? box.answers() !== "running" : !world.api.reachable || !box.node.exists) return { exit: 1, out: "no answer" };
-  if (verb === "uncordon") Object.assign(box.node, { unschedulable: false, cordonedBy: undefined });
-  if (verb === "uncordon") observed.cordoned.delete(box.name);
-  if (verb === "cordon") box.node.unschedulable = true;
-  if (verb === "cordon") observed.cordoned.add(box.name);
-  if (verb === "taint node") box.node.taintedAt = undefined;
-  if (verb === "reboot") {
-    observed.failed(box.name);
-    box.goDown("kexec");
-  }
-  return { exit: 0, out: "" };
-}
-
 /**
  * A person who types the first command of every entry without thinking, and who goes to a sick machine only when an entry says what hands
  * must do there. Also judges where that leads.
  */
 export function createOperator(scene: Scene, happenings: readonly Happening[], story: Story, wrong: (what: string | undefined) => void) {
-  const { observed, processes, world } = scene;
-  const keyOf = ({ commands: [first], id }: AttentionEntry) => `${id}: ${first}`;
+  const { observed, world } = scene;
+  const keyOf = (entry: AttentionEntry) => `${entry.id}: ${fenceStepOf(entry) ?? entry.commands[0]}`;
   let listedSince = new Map<string, number>();
   const attempts = new Map<string, Attempt>();
   const hopefulAt = new Map<string, number>();
@@ -77,16 +61,13 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
     const attempt: Attempt = { at: observed.now(), runs: new Set(), isRetry: attempts.get(keyOf(entry))?.refusal !== undefined };
     attempts.set(keyOf(entry), attempt);
     typing = attempt;
-    // This one reads a file on the operator's own computer.
-    if (command === "lightsout config check") return;
-    const process = processes.find(({ state }) => state === "up");
-    const typed = command.startsWith("lightsout ") ? await process?.type(command) : typeElsewhere(command, scene);
+    const typed = await typeCommand(command, scene);
     if (!typed && !command.startsWith("lightsout ")) wrong(`${entry.id} offers a command that the simulation does not know: ${command}`);
     if (!onlyShows.test(command) || typed?.exit) story.tell("operator", `$ ${command}${typed?.exit ? `: ${typed.out}` : ""}`);
     if (typed?.exit) attempt.refusal = typed.out;
   };
 
-  const follow = async (attention: readonly AttentionEntry[]) => {
+  const followAll = async (attention: readonly AttentionEntry[]) => {
     const now = observed.now();
     for (const entry of attention) {
       const [command] = entry.commands;
@@ -96,7 +77,10 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
           story.tell("operator", `mends ${machine}: ${entry.hands}`);
           mend(scene, machine);
         }
-      if (command === undefined || listedMs < noticeMs) continue;
+      if (listedMs < noticeMs) continue;
+      // The other entries would be outdated if the operator stayed to watch a boot.
+      if (fenceStepOf(entry)) void follow(entry.advice, { ...workplaceIn(scene, story), type: ({ text }) => type(entry, text) });
+      if (fenceStepOf(entry) || command === undefined) continue;
       if (command.startsWith("lightsout approve") && heedsWarning(`${entry.what} ${entry.why}`, world)) continue;
       if (!last || last.refusal !== undefined || (!onlyShows.test(command) && now - last.at >= againMs)) await type(entry, command);
     }
@@ -106,7 +90,9 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
   const judgeOffer = (entry: AttentionEntry): string | undefined => {
     const [command = ""] = entry.commands;
     const isLimit = /^(held\/|storm\/)/.test(entry.id) && passesLimits.test(command);
-    if (wipesOrOverrides.test(command) || isLimit) return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
+    const isConfirmation = fenceStepOf(entry) === "unplug" && entry.actions?.[0]?.verb === "attest";
+    if ((wipesOrOverrides.test(command) && !isConfirmation) || isLimit)
+      return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
     const { at = 0, isRetry, refusal } = attempts.get(keyOf(entry)) ?? {};
     if (refusal === undefined || observed.except("stale-advice", !isRetry)) return undefined;
     return at - noticeMs > calmSince ? `${entry.id} still offers ${command}: ${refusal}` : undefined;
@@ -156,7 +142,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
       for (const box of world.machines()) wrong(judgeEnd(box, attention));
       if (isTyping || !isOnDuty(observed.now())) return;
       isTyping = true;
-      void follow(all.filter(({ severity }) => severity !== "news")).finally(() => {
+      void followAll(all.filter(({ severity }) => severity !== "news")).finally(() => {
         isTyping = false;
       });
     },

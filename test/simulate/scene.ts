@@ -1,6 +1,7 @@
 import type { EventStore, RunSummary } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import type { SlowDevices } from "#test/functions/slow-devices.ts";
+import type { Hardware } from "#test/ordinary/hardware.ts";
 import type { Observed } from "./observed.ts";
 import type { OnCall } from "./on-call.ts";
 import type { Process } from "./process.ts";
@@ -9,6 +10,8 @@ import type { Process } from "./process.ts";
 export interface Scene {
   readonly world: FakeWorld;
   readonly bmcs: SlowDevices;
+  /** The cord and the console of a machine. Only operators who follow advice use them. */
+  hardwareOf(machine: string): Hardware;
   readonly store: EventStore;
   readonly clock: FakeClock;
   readonly observed: Observed;

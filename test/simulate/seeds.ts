@@ -1,3 +1,4 @@
+import { withAdvicePhase } from "./advice-seeds.ts";
 import { withAlerts } from "./alerts.ts";
 import { withEvictions } from "./evictions.ts";
 import { withFastPaths } from "./fast-paths.ts";
@@ -52,6 +53,7 @@ const additions: readonly ((history: History) => History)[] = [
   withSettledPhase,
   withEvictions,
   withSlowBmcs,
+  withAdvicePhase,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -9,7 +9,7 @@ import type { Scene } from "./scene.ts";
 export const nothingOutlastsItsReason = "in a settled site, no question or problem remains whose reason has ended";
 export const healthyMachinesServe = "in a settled site, every healthy machine is in service, unless someone chose otherwise";
 
-const isHealthy = (box: FakeMachine): boolean =>
+export const isHealthy = (box: FakeMachine): boolean =>
   box.isReady() && box.reports() && box.node.exists && box.sickness.all().length === 0 && box.gpus.failed() === 0;
 
 /** The kinds of problems that say that their machines are down, or out of service. */

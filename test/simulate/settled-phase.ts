@@ -41,7 +41,8 @@ export interface SettledResult {
   readonly isTimed?: true;
 }
 
-interface Stage {
+/** What a phase at the end of a history works with. */
+export interface Stage {
   readonly scene: Scene;
   readonly story: Story;
   /** Advances the time, and returns false if the history has ended. */
