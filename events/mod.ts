@@ -112,10 +112,10 @@ export {
 } from "./observed/power-failure.ts";
 export {
   type GapFinding,
-  mayBeUnderRepair,
   type Life,
   type LifeMark,
   mayBeBooting,
+  mayBeUnderRepair,
   possibleBoot,
   startTexts,
 } from "./observed/start-signs.ts";

@@ -25,7 +25,7 @@ export function powerFailureOf(error: unknown): PowerFailure {
 }
 
 /** Whether a device has not answered, as opposed to answering with an error. */
-export const isMissedReading = (error: unknown): boolean =>
+export const isMissedReading = (error: unknown): error is DeviceError & { readonly code: "LO_BMC_TIMEOUT" | "LO_BMC_UNREACHABLE" } =>
   error instanceof DeviceError && (error.code === "LO_BMC_TIMEOUT" || error.code === "LO_BMC_UNREACHABLE");
 
 const maxTries = 4;

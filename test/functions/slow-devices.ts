@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { createGovernor } from "#adapters/power/governor.ts";
 import type { Power, Receipt } from "#adapters/power/port.ts";
 import { createDisplayPower } from "#adapters/power/reads.ts";
-import { admit, type Clock, DeviceError, type Permit } from "#events";
+import { admit, type Clock, DeviceError, isMissedReading, type Permit } from "#events";
 import { isPermit, mintPermit } from "#events/runs/permit.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
@@ -137,9 +137,6 @@ function missesNextCall(machine: string, bmc: Bmc): boolean {
   return isMissed;
 }
 
-const isSilence = (error: unknown): boolean =>
-  error instanceof DeviceError && (error.code === "LO_BMC_TIMEOUT" || error.code === "LO_BMC_UNREACHABLE");
-
 /** Splits each call into requests, which pass the product's own queue one at a time. */
 function queued(fake: Power, box: FakeMachine, bmc: Bmc, clock: Clock): Power {
   const { traits } = bmc;
@@ -163,7 +160,7 @@ function queued(fake: Power, box: FakeMachine, bmc: Bmc, clock: Clock): Power {
     };
     // The fake has further reasons to be silent, such as a restart of the BMC, and reports them at once.
     const failLate = async (error: unknown): Promise<never> => {
-      if (isSilence(error)) await clock.sleep(timeoutMs, signal).catch(() => undefined);
+      if (isMissedReading(error)) await clock.sleep(timeoutMs, signal).catch(() => undefined);
       throw error;
     };
     // A real driver uses up the permit before its first request, so the fake gets a copy.

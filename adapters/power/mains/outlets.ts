@@ -1,4 +1,4 @@
-import { admit, type Clock, DeviceError, milliseconds, type Permit, raceAbort } from "#events";
+import { admit, type Clock, DeviceError, isMissedReading, milliseconds, type Permit, raceAbort } from "#events";
 import { Secret } from "../../values.ts";
 import type { Misfit } from "../driver.ts";
 import { createGovernor, type Governor } from "../governor.ts";
@@ -115,7 +115,7 @@ function openOutlet(
         try {
           return await work(signal);
         } catch (error) {
-          if (!signal?.aborted && isSilence(error)) device.silence = error;
+          if (!signal?.aborted && isMissedReading(error)) device.silence = error;
           throw error;
         }
       });
@@ -172,9 +172,6 @@ function openOutlet(
     off: (permit) => act("off", permit),
   };
 }
-
-const isSilence = (error: unknown): error is DeviceError =>
-  error instanceof DeviceError && (error.code === "LO_BMC_TIMEOUT" || error.code === "LO_BMC_UNREACHABLE");
 
 /** Compares two MAC addresses or serial numbers, however they are spelled. */
 function isSameId(one: string, other: string): boolean {

@@ -1,5 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
-import { type Clock, DeviceError, minuteMs } from "#events";
+import { type Clock, isMissedReading, minuteMs } from "#events";
 import { createGovernor } from "../governor.ts";
 import { type Client, isRefusal } from "./client.ts";
 import { discover, type Service } from "./discovery.ts";
@@ -31,9 +31,6 @@ const remembering = (client: Client, answers: Answers): Client => ({
   withProof: (proof) => remembering(client.withProof(proof), answers),
 });
 
-const isUnanswered = (error: unknown): boolean =>
-  error instanceof DeviceError && (error.code === "LO_BMC_TIMEOUT" || error.code === "LO_BMC_UNREACHABLE");
-
 export function createDiscoveryCache(machine: string, expect: Expected, clock: Clock): DiscoveryCache {
   const queue = createGovernor({ machine, clock });
   const answers: Answers = new Map();
@@ -50,7 +47,7 @@ export function createDiscoveryCache(machine: string, expect: Expected, clock: C
     try {
       last = await discover(machine, remembering(client, answers), expect, signal);
     } catch (error) {
-      if (!isUnanswered(error)) answers.clear();
+      if (!isMissedReading(error)) answers.clear();
       throw error;
     }
     answers.clear();

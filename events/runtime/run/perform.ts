@@ -1,3 +1,4 @@
+import { isMissedReading } from "../../observed/power-failure.ts";
 import type { Act, Observation } from "../../runs/function.ts";
 import { type Fact, RunLostError } from "../../runs/journal.ts";
 import { isAdmitted, mintPermit, type Permit, switchesOn } from "../../runs/permit.ts";
@@ -127,8 +128,7 @@ const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): Ligh
  * power-off. So are an act that may stall, and the taint, whose last reading of Off was merely missed.
  * Other actions have a fallback for an unreachable device, and should use it soon.
  */
-const isOutOfReach = (error: unknown): boolean =>
-  error instanceof DeviceError && error.effect === "none" && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
+const isOutOfReach = (error: unknown): boolean => isMissedReading(error) && error.effect === "none";
 
 const refusal = (error: unknown, awaitsBmc: boolean): Pick<Performed, "refused" | "retryAfterMs"> => ({
   ...(error instanceof RefusedError && { refused: error }),

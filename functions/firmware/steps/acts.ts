@@ -1,5 +1,15 @@
 import type { BiosSettings, Firmware, TaskQuery, TaskReceipt, TaskRef, UploadProgress } from "#adapters/power/firmware/port.ts";
-import { type Act, DeviceError, explain, GateClosedError, type Observation, type Permit, RefusedError, UnsupportedError } from "#events";
+import {
+  type Act,
+  DeviceError,
+  explain,
+  GateClosedError,
+  isMissedReading,
+  type Observation,
+  type Permit,
+  RefusedError,
+  UnsupportedError,
+} from "#events";
 import type { Update } from "../../shared/rules/firmware/change.ts";
 import { settingDifferences } from "../../shared/rules/firmware/declared.ts";
 
@@ -15,12 +25,9 @@ export interface BmcRequest {
 
 export const queryOf = ({ before, kind, receipt }: BmcRequest): TaskQuery => ({ kind, before, task: receipt?.task });
 
-export const isSilence = (error: unknown): boolean =>
-  error instanceof DeviceError && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
-
 /** Turns a rejection by the BMC or the port into a refusal, so that the request is not sent again. */
 function refuseIfRejected(error: unknown): never {
-  const isRejected = error instanceof DeviceError && error.effect === "none" && !isSilence(error);
+  const isRejected = error instanceof DeviceError && error.effect === "none" && !isMissedReading(error);
   if (error instanceof GateClosedError || !(isRejected || error instanceof UnsupportedError)) throw error;
   throw new RefusedError(explain(error), { cause: error });
 }

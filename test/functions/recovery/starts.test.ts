@@ -48,6 +48,24 @@ test.each<Path>(["node-lost", "quorum, asked"])(
   },
 );
 
+test("without quorum, a control plane that starts while the guards ask the workers is not cut", async () => {
+  const site = await startsSite("quorum, unasked");
+  const { ports, worker } = site.rig;
+  const { of } = ports.talos;
+  ports.talos.of = (...given) => ({
+    ...of(...given),
+    async reachesApi(signal) {
+      const isRecovering = (await worker.runs.open()).some((run) => run.function === "control-plane-lost");
+      if (isRecovering && site.bmc.resets === 0) site.reset();
+      await site.pass(2);
+      return of(...given).reachesApi(signal);
+    },
+  });
+  site.box.hang();
+  await site.pass(500);
+  expect([site.bmc.resets, site.cuts(), site.box.isReady()]).toEqual([1, 0, true]);
+});
+
 describe.each<Path>(["node-lost", "quorum, unasked"])("%s", (path) => {
   test("a BMC that reports a reset every minute delays the cut for five starts", async () => {
     const site = await startsSite(path);
