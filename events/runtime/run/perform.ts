@@ -5,7 +5,6 @@ import { isAdmitted, mintPermit, type Permit, switchesOn } from "../../runs/perm
 import { humanDuration } from "../../util/duration.ts";
 import {
   BusyError,
-  DeviceError,
   type Effect,
   effectOf,
   explain,
