@@ -279,7 +279,7 @@ export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker
 export { permissionEnd, startTimer, type Timed } from "./state/expiry.ts";
 export { type FleetPicture, recordsIn } from "./state/fleet-picture.ts";
 export type { Incident, Incidents } from "./state/incidents.ts";
-export { createIncidents, incidentEventId, isRecovery } from "./state/incidents.ts";
+export { confirmsFence, createIncidents, incidentEventId, isRecovery, setManualFence } from "./state/incidents.ts";
 export type { Ledger, LedgerEntry } from "./state/ledger.ts";
 export {
   createLedger,
@@ -298,7 +298,7 @@ export {
   switchedOffBy,
   withLife,
 } from "./state/ledger.ts";
-export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText } from "./state/manual-fence.ts";
+export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText } from "./state/manual-fence.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
 export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";

@@ -17,21 +17,30 @@ import {
   UnsupportedError,
   type Worker,
   withRest,
+  ifAnswered,
+  timeoutOn,
 } from "#events";
+import type { Ports } from "#functions/shared/define/define.ts";
+import { whatAnswersOn } from "#functions/shared/probes/mains.ts";
 
 /**
- * Whether a person's attestation that the machine is off still counts. Reads the power state first, which ends the attestation if the
- * machine shows signs of life.
+ * Whether a person's attestation that the machine is off still counts. Ends the attestation if the machine shows signs of life. The machine
+ * is asked separately, because a dead BMC can use up the whole time limit.
  */
-export async function checkAttestation(machine: string, { power, settings, clock }: { power: Powers; settings: Settings; clock: Clock }) {
-  const read = await power
+export async function checkAttestation(machine: string, ports: Ports, clock: Clock): Promise<{ counts: boolean; power: string }> {
+  const { manualFences } = ports;
+  const signal = timeoutOn(clock, 10_000);
+  const reading = ports.power
     .of(machine)
-    .state(AbortSignal.timeout(10_000))
+    .state(signal)
     .then(
       ({ raw }) => raw,
       (error: unknown) => (error instanceof UnsupportedError ? "no BMC" : explain(error)),
     );
-  return { counts: (await settings.attestation(machine, clock.now())) !== undefined, power: read };
+  const [power, service] = await Promise.all([reading, ifAnswered(() => whatAnswersOn(machine, ports, signal))]);
+  const isStored = (await manualFences.attestation(machine)) !== undefined;
+  if (isStored && service !== undefined) await manualFences.endAttestation(machine, `the machine still responds: ${service}`);
+  return { counts: isStored && service === undefined, power };
 }
 
 /**
@@ -96,16 +105,14 @@ export function withAttestations(options: {
       const sign = signs.find(({ answered }) => answered);
       return sign && `${sign.service}: ${sign.seen}`;
     },
-    async end(machine, reason) {
-      const source = `lightsout/${site}/power`;
-      await accept({
-        type: attestationEnded.type,
-        lsowner: "lightsout",
-        data: { machine, reason },
-        origin: "operator",
-        source,
-        actor: "lightsout",
-      });
-    },
+    end: endingAttestations(site, accept),
   });
+}
+
+/** Returns a function that ends a machine's attestation with an event, so that the audit log has the reason. */
+export function endingAttestations(site: string, accept: Worker["accept"]): (machine: string, reason: string) => Promise<void> {
+  const sender = { lsowner: "lightsout", origin: "operator", source: `lightsout/${site}/power`, actor: "lightsout" } as const;
+  return async (machine, reason) => {
+    await accept({ type: attestationEnded.type, data: { machine, reason }, ...sender });
+  };
 }

@@ -46,7 +46,8 @@ import { createMakeSafe } from "#functions/shared/steps/make-safe.ts";
 import { siteSecrets } from "../schema/function-secrets.ts";
 import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
-import { withAttestations } from "./attested.ts";
+import { createManualFences } from "#functions/recovery/controllers/manual-fences.ts";
+import { endingAttestations, withAttestations } from "./attested.ts";
 import { functionFor, isBuiltin, withBudgets } from "./functions.ts";
 import { policyOf, stopFile } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
@@ -63,6 +64,7 @@ type WorldPorts = Omit<
   | "diagnoses"
   | "baselines"
   | "evictions"
+  | "manualFences"
   | "gpus"
   | "gpuRepairs"
   | "repairs"
@@ -153,6 +155,7 @@ export function createSiteWorker(
     ...others,
     diagnoses: createDiagnoses({ runtime, ports: others }),
     evictions: createEvictions({ runtime, ports: others, stopFile: stopped, storm }),
+    manualFences: createManualFences({ runtime, ports: others, stopFile: stopped, storm, endAttestation: endingAttestations(site, accept) }),
     capacity: createCapacity({ runtime, ports: others, stopFile: stopped, storm }, { needsDrills: drills }),
   };
 

@@ -22,6 +22,7 @@ import { setDesired } from "../state/ledger.ts";
 import { setPause } from "../state/pauses.ts";
 import { frozenByLightsout, type Hold, holdEnd, replaceBoard } from "../state/settings.ts";
 import { createRecords } from "../store/records.ts";
+import { momentOf } from "../util/uptime.ts";
 import { acceptFaults, withdrawAcceptance } from "./acceptances.ts";
 import type { RuntimeContext } from "./context.ts";
 
@@ -87,7 +88,10 @@ export async function takeEffect(
     await createRecords<Watts>(runtime.store.kv, "capacity").change(wattsKey(data.machine), (now) => ({ ...now, most: data.watts }));
   else if (is(offAttested, data)) {
     const { machine, reason, until } = data;
-    await settings.setAttestation(machine, { by: about.by, reason, since, until });
+    // Only a person can have looked at the machine.
+    const asking = about.isAuto || about.emitted ? undefined : await incidents.of(machine);
+    const answers = asking?.fenceRequest !== undefined && { incident: asking.id, run: asking.fenceRequest, ...momentOf(clock) };
+    await settings.setAttestation(machine, { by: about.by, reason, since, until, ...(answers && { answers }) });
   } else if (is(attestationEnded, data)) await settings.setAttestation(data.machine, undefined);
   else if (is(problemAccepted, data)) await acceptFaults(runtime.store, data, { by: about.by, since });
   else if (is(acceptanceWithdrawn, data)) await withdrawAcceptance(runtime.store, data);

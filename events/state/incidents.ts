@@ -4,6 +4,9 @@ import { nodeLost, recoveryRequested } from "../catalogue/node.ts";
 import type { RunStatus } from "../runs/journal.ts";
 import { createRecords } from "../store/records.ts";
 import { type EventStore, encodeToken } from "../store/store.ts";
+import { minuteMs } from "../util/duration.ts";
+import { isSameJson } from "../util/json.ts";
+import { type Dated, elapsedBetween } from "../util/uptime.ts";
 import type { ManualFence } from "./manual-fence.ts";
 
 /** A lost machine, from the time when it leaves Ready until its return is proven. */
@@ -47,6 +50,37 @@ export interface Incident {
   readonly newcomers?: readonly string[];
   /** Set while its recovery cannot cut the power, and depends on an operator. */
   readonly manualFence?: ManualFence;
+  /** The recovery that has asked an operator to unplug the machine, until its fence is over. An attestation answers this request. */
+  readonly fenceRequest?: string;
+}
+
+/** The request that an attestation answers, and when it was given. */
+export interface FenceAnswer extends Dated {
+  readonly incident: string;
+  readonly run: string;
+}
+
+/** After this time, somebody may have plugged the machine in again. */
+const confirmsForMs = 10 * minuteMs;
+
+/** Whether an answer allows the fence of this incident now. */
+export const confirmsFence = (answer: FenceAnswer, incident: Incident | undefined, now: Dated): boolean =>
+  incident?.id === answer.incident && incident.fenceRequest === answer.run && Math.abs(elapsedBetween(answer, now)) < confirmsForMs;
+
+const withoutManualFence = ({ fenceRequest: _request, manualFence: _fence, ...rest }: Incident): Incident => rest;
+
+/** Replaces the manual fence and the request of an open incident. With `onlyOf`, does so only if they belong to that run. */
+export async function setManualFence(
+  { kv }: Pick<EventStore, "kv">,
+  machine: string,
+  state: Pick<Incident, "fenceRequest" | "manualFence">,
+  onlyOf?: string,
+): Promise<void> {
+  await createRecords<Incident>(kv, "incidents").change(encodeToken(machine), (before) => {
+    if (before?.state !== "open" || (onlyOf !== undefined && onlyOf !== (before.manualFence?.run ?? before.fenceRequest))) return undefined;
+    const next = { ...withoutManualFence(before), ...state };
+    return isSameJson(next, before) ? undefined : next;
+  });
 }
 
 export interface Incidents {
@@ -127,7 +161,7 @@ export function createIncidents(store: EventStore): Incidents {
       await records.change(encodeToken(machine), (before) => {
         if (!before || (before.state === "closed" && !before.ended)) return undefined;
         const { ended: _, ...rest } = before;
-        return { ...rest, state: "closed", closedAt: now };
+        return { ...withoutManualFence(rest), state: "closed", closedAt: now };
       });
     },
     async note(machine, last, position) {

@@ -11,11 +11,13 @@ export interface ManualFence {
    * - `plug-in`: the fence is over, and the machine may be plugged in.
    */
   readonly stage: "check" | "unplug" | "confirmed" | "plug-in";
-  readonly cause: "no-bmc" | "silent-bmc" | "failed-wake";
+  readonly cause: "no-bmc" | "silent-bmc" | "silent-outlets" | "failed-wake";
   /** The recovery. */
   readonly run: string;
   /** The pods that wait for the fence, as `namespace/name`. */
   readonly pods: readonly string[];
+  /** Why the fence is not allowed now, such as a freeze. */
+  readonly obstacle?: string;
 }
 
 /** The manual fence of an open incident. */
@@ -36,15 +38,20 @@ export interface ManualFenceText {
 const causeTexts: Readonly<Record<ManualFence["cause"], string>> = {
   "no-bmc": "It has no BMC, so Lightsout cannot cut its power",
   "silent-bmc": "Its BMC does not respond either, so Lightsout cannot cut its power",
+  "silent-outlets": "Its outlets do not respond either, so Lightsout cannot cut its power",
   "failed-wake": "Wake-on-LAN did not start it, and Lightsout cannot cut its power",
 };
+
+/** A laptop keeps running on its battery, and a VM has no cord. */
+export const unplugText = "unplug every power cord (laptop: also hold the power button until it is off; VM: stop it instead)";
 
 const returnsByItself = "When it is back, Lightsout returns it to service";
 
 /** What operators are told at each stage. */
-export function manualFenceText(machine: string, { cause, pods, stage }: ManualFence): ManualFenceText {
+export function manualFenceText(machine: string, { cause, obstacle, pods, stage }: ManualFence): ManualFenceText {
   const stuck = pods.length === 0 ? "" : `, and ${listed(pods)} ${pods.length === 1 ? "is" : "are"} stuck on it`;
-  const down = { what: `${machine} is not responding${stuck}`, why: causeTexts[cause] };
+  const blocked = obstacle !== undefined && pods.length > 0 ? `Its pods cannot be freed now: ${obstacle}` : undefined;
+  const down = { what: `${machine} is not responding${stuck}`, why: blocked ? `${causeTexts[cause]}. ${blocked}` : causeTexts[cause] };
   switch (stage) {
     case "check":
       return { ...down, manual: `Check the power, network cable and screen of ${machine}. ${returnsByItself}` };
@@ -52,13 +59,13 @@ export function manualFenceText(machine: string, { cause, pods, stage }: ManualF
       return {
         ...down,
         manual:
-          `Look at ${machine}. If it is dead or hung, unplug every power cord (laptop: also hold the power button until it is off; ` +
-          "VM: stop it). Then confirm, which frees its pods and volumes. Confirming while it runs can corrupt their data",
+          `Look at ${machine}. If it is dead or hung, ${unplugText}. ` +
+          "Then confirm, which frees its pods and volumes. Confirming while it runs can corrupt their data",
       };
     case "confirmed":
       return {
         what: `${machine} is confirmed off: leave it unplugged`,
-        why: "Lightsout is freeing its pods and volumes",
+        why: blocked ?? "Lightsout is freeing its pods and volumes",
         manual: `Leave ${machine} unplugged and off until you are told that you may plug it in`,
       };
     case "plug-in":

@@ -3,6 +3,7 @@ import { decodeToken, type EventStore, encodeToken } from "../store/store.ts";
 import type { Clock } from "../util/clock.ts";
 import { isSameJson } from "../util/json.ts";
 import { permissionEnd, restrictionEnd, startTimer, type Timed } from "./expiry.ts";
+import type { FenceAnswer } from "./incidents.ts";
 
 export type HoldScope = "machine" | "pool" | "rack" | "all";
 export type Trust = "observe" | "ask" | "auto";
@@ -62,6 +63,8 @@ export interface Attestation {
   readonly since: string;
   /** ISO 8601. */
   readonly until: string;
+  /** Set if a recovery had asked for it. It then allows only the fence of that recovery, and a removal. */
+  readonly answers?: FenceAnswer;
 }
 
 /** A drill that a machine has passed, and the machine's hardware at that time. */

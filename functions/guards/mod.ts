@@ -24,6 +24,7 @@ import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
 import { mainsGuard } from "./mains.ts";
 import { maintenanceGuard } from "./maintenance.ts";
+import { duringManualFence } from "./manual-fence.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { againGuard } from "./one-cycle-per-loss.ts";
 import { quietGuard } from "./quiet.ts";
@@ -183,7 +184,7 @@ export function createGuards(
     quorumGuard({ ...ports, clock, ledger: runtime.ledger, node, reservations, runs, now }),
     // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
-  ].map((guard) => duringQuorumLoss(unlessBlackoutExplains(guard, sources), ports));
+  ].map((guard) => duringManualFence(duringQuorumLoss(unlessBlackoutExplains(guard, sources), ports), ports, runtime));
   if (ports.supplies.length === 0) return guards;
   return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }

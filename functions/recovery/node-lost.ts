@@ -12,7 +12,7 @@ import { type Before, noteBefore, proveReturned, returnToService, uncordon } fro
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
-import { wakeLost } from "../shared/steps/wake-only.ts";
+import { recoverWithoutCut } from "./steps/without-cut.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
@@ -20,7 +20,7 @@ import { verifyLoss } from "./steps/silence.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
- * verify it. Asks for approval if that is not safe.
+ * verify it. Asks for approval if that is not safe, and asks you to unplug a machine whose power it cannot cut.
  */
 export default defineRunbook(
   {
@@ -29,8 +29,7 @@ export default defineRunbook(
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     acts: ["cordon", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
-    // The guards judge this action before the first one. So a machine with no power control at all, not even Wake-on-LAN, is refused at
-    // the start, and is not cordoned for a recovery that cannot happen.
+    // The guards judge this action before the first one. So a machine is not cordoned for a recovery that cannot happen.
     certain: ["force-off"],
     aim: "on",
     // A mass failure blocks this runbook, because the network is then the likely cause.
@@ -60,14 +59,15 @@ export default defineRunbook(
     await refuseIfAsleep(machine, step, ports);
 
     // Wait until the machine has been silent for its grace period, or until its BMC shows that waiting cannot help.
-    const loss = await verifyLoss(machine, incident, step, ports);
-    if (loss.is === "returned") return await returnWithoutRestart(event.data, step, ports);
+    const found = await verifyLoss(machine, incident, step, ports);
+    if (found.is === "returned") return await returnWithoutRestart(event.data, step, ports);
 
-    // A machine with only Wake-on-LAN cannot be forced off. It gets a recovery of its own, which releases no volumes.
-    const wasRecoveredWithoutFence = await wakeLost(machine, step, ports);
-    if (wasRecoveredWithoutFence) return;
+    const evidence = await saveEvidence(machine, found.is !== "unplugged", step, ports);
 
-    const evidence = await saveEvidence(machine, step, ports);
+    // If Lightsout cannot cut the power, an operator unplugs the machine. The recovery ends there, unless the BMC responds again.
+    const loss = await recoverWithoutCut(machine, found, evidence, step, ports);
+    if (!loss) return;
+
     const fence = await forceOffAndFreePods(event.data, loss, evidence, step, ports);
     await powerOnAfterFence(machine, fence, step, ports);
     const finishChecks = await verifyAndUncordon(machine, evidence, fence, step, ports);
@@ -112,10 +112,9 @@ async function returnWithoutRestart({ machine, incident }: LossReport, step: Ste
 }
 
 /** Records what a power cycle would destroy, and what the machine is verified against afterwards. */
-async function saveEvidence(machine: string, step: Step, ports: Ports): Promise<SavedEvidence> {
-  const readings = await step.read("collect evidence", (signal) =>
-    evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal),
-  );
+async function saveEvidence(machine: string, readsBmc: boolean, step: Step, ports: Ports): Promise<SavedEvidence> {
+  const collect = (signal: AbortSignal): Promise<Json> => evidenceWith(watchesOf(ports).get(machine)?.seen, machine, ports, signal);
+  const readings = readsBmc ? await step.read("collect evidence", collect) : null;
   const before = await noteBefore(machine, step, ports);
   const daemonSets = await noteLastAgents(machine, step, ports);
   return { readings, before, daemonSets };

@@ -33,7 +33,7 @@ import {
   type FakeSnapshots,
   type FakeStorage,
   noCapacity,
-  noChildRuns,
+  noChildRuns, noManualFences,
 } from "./memory-ports.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
@@ -246,6 +246,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     childRuns: noChildRuns,
     capacity: noCapacity(clock),
     evictions: createFakeEvictions(cluster, inventory, restrictions),
+    manualFences: noManualFences,
     diagnoses: { of: async () => undefined, all: async () => new Map(), examine: async () => undefined },
     drills,
     restrictions,

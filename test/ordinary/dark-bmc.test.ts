@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { startPods } from "./pods.ts";
-import { minutes, type OrdinaryRig, serves, tickMs, withRig } from "./rig.ts";
+import { minutes, type OrdinaryRig, onCall, serves, withRig } from "./rig.ts";
 
 async function expectAllClear({ lightsout, world }: OrdinaryRig): Promise<void> {
   expect(world.machines().flatMap((machine) => (serves(machine) ? [] : machine.name))).toEqual([]);
@@ -53,25 +53,29 @@ test("a hung machine is recovered when its BMC answers again after 40 minutes", 
     await expectAllClear(rig);
   }));
 
-test.for([6, 45])("an attestation after %i minutes frees the pods of an unplugged machine, although every call to it times out", (after) =>
+test.for([6, 45])("a confirmation after %i minutes frees the pods of an unplugged machine, although every call to it times out", (after) =>
   withRig({}, async (rig) => {
-    const { box, clock, lightsout, type, world } = rig;
+    const { box, clock, phones, type } = rig;
     const pods = startPods(rig);
+    const shown = () => phones.of(onCall).flatMap(({ lines, over, text }) => (over ? [] : [text, ...lines])).join("\n");
+    await type(`lightsout trust ${box.name} ask`);
     box.feed(false);
     await clock.sleep(after * minutes);
-    pods.reconcile();
-    expect(pods.bothRun()).toBe(false);
+    expect(shown()).toMatch(/default\/db-0.*unplug every power cord.*lightsout attest w-01 off/s);
+    expect((await type(`lightsout approve ${box.name} --yes`))?.exit).toBeGreaterThan(0);
+    await clock.sleep(minutes);
+    expect(box.node.taintedAt).toBeUndefined();
 
     rig.begin();
     await type(`lightsout attest ${box.name} off --reason unplugged`);
-    while (!pods.bothRun() && rig.elapsed() < 10 * minutes) {
-      await clock.sleep(tickMs);
-      pods.reconcile();
-      for await (const { run, status } of lightsout.worker.runs.newest()) {
-        if (status === "asking") await type(`lightsout approve ${run} --yes`);
-      }
-    }
-    expect(pods.bothRun()).toBe(true);
-    expect(world.violations()).toEqual([]);
+    await clock.sleep(minutes - rig.elapsed());
+    expect(box.node.taintedAt).toBeDefined();
+    await clock.sleep(2 * minutes);
+    pods.reconcile();
+    expect([pods.bothRun(), shown()]).toEqual([true, expect.stringContaining("You may plug it in")]);
+
+    box.feed(true);
+    await clock.sleep(10 * minutes);
+    await expectAllClear(rig);
   }),
 );

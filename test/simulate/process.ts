@@ -297,7 +297,7 @@ export async function startProcess(options: {
       pinOf: async () => undefined,
       testMessages: async () => [],
       tokens: async () => [],
-      attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
+      attested: (machine) => checkAttestation(machine, ports, clock),
     });
     const notifier =
       chats.length === 0

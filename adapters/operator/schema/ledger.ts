@@ -165,6 +165,17 @@ export const incident = component<Incident>()(
       workloads: z.array(z.string()).exactOptional(),
       suspects: z.array(z.string()).exactOptional().describe("workloads that could have caused the failure"),
       newcomers: z.array(z.string()).exactOptional().describe("workloads with a pod that arrived minutes before the failure"),
+      manualFence: z
+        .strictObject({
+          stage: z.enum(["check", "unplug", "confirmed", "plug-in"]),
+          cause: z.enum(["no-bmc", "silent-bmc", "silent-outlets", "failed-wake"]),
+          run: z.string(),
+          pods: z.array(z.string()).describe("the pods that wait for the fence"),
+          obstacle: text.describe("why the fence is not allowed now"),
+        })
+        .exactOptional()
+        .describe("what the recovery needs from an operator, if it cannot cut the power"),
+      fenceRequest: text.describe("the recovery that has asked an operator to unplug the machine"),
     })
     .describe("an unresponsive machine, from leaving Ready until its verified return; times are Unix time in milliseconds"),
 );

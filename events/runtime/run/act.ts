@@ -55,6 +55,12 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     const tried = attemptsOf(context, step);
     if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
       return skipAct(context, step, act);
+    if (last?.result === "cannot-tell" && act.verb === "power-on" && mayStall(context, act)) {
+      // The machine's return or its BMC will show the outcome. A parked run would leave the taint on a machine that is back.
+      const seen = await observeUntilKnown(context, step, { ...act, before: act.observe }, times);
+      if (seen) await outcome(context, last, seen, seen.is === "done");
+      continue;
+    }
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
     if (tried >= attempts && last && act.refusal) throw await act.refusal(last.seen);
     if (tried >= attempts)

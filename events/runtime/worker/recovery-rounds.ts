@@ -6,7 +6,7 @@ import { type Entry, journalSubject, readJournal, runIdOf } from "../../runs/jou
 import { lastDisruption } from "../../runs/journal-queries.ts";
 import { isEndedByPerson, outcomeOfEnd } from "../../runs/outcome.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
-import { type Incident, incidentEventId, isRecovery } from "../../state/incidents.ts";
+import { type Incident, incidentEventId, isRecovery, setManualFence } from "../../state/incidents.ts";
 import type { Stop } from "../../store/store.ts";
 import { minuteMs } from "../../util/duration.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
@@ -238,10 +238,11 @@ async function isHeldBack(runtime: Pick<RuntimeContext, "guards" | "site" | "spe
 
 /** Updates the incident when its recovery has ended: why it failed, or that a person ended it and no other may start. Idempotent. */
 export async function endRound(
-  runtime: Pick<RuntimeContext, "incidents">,
+  runtime: Pick<RuntimeContext, "incidents" | "store">,
   { key: machine, run }: RunName,
   entries: readonly Entry[],
 ): Promise<void> {
+  await setManualFence(runtime.store, machine, {}, run);
   const end = entries.at(-1);
   if (end?.is !== "finished" || end.status === "ok" || end.status === "superseded") return;
   const { at, position = Number.POSITIVE_INFINITY, reason = end.status, status } = end;

@@ -40,6 +40,7 @@ import type { Diagnoses } from "../ports/diagnoses.ts";
 import type { Evictions } from "../ports/evictions.ts";
 import type { GpuRepairs } from "../ports/gpu-repairs.ts";
 import type { Gpus } from "../ports/gpus.ts";
+import type { ManualFences } from "../ports/manual-fences.ts";
 import type { Repairs } from "../ports/repairs.ts";
 import type { Policy } from "../rules/policy.ts";
 import type { OldPorts } from "./compat/deprecated.ts";
@@ -76,6 +77,7 @@ export interface Ports {
   readonly diagnoses: Diagnoses;
   readonly baselines: Baselines;
   readonly evictions: Evictions;
+  readonly manualFences: ManualFences;
   readonly gpus: Gpus;
   readonly gpuRepairs: GpuRepairs;
   readonly repairs: Repairs;
@@ -84,9 +86,10 @@ export interface Ports {
 }
 
 /** The ports that public fragments accept, and all code that they call. */
-export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines" | "evictions">, ExtendedPorts {
+export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines" | "evictions" | "manualFences">, ExtendedPorts {
   readonly baselines?: Baselines | undefined;
   readonly evictions?: Evictions | undefined;
+  readonly manualFences?: ManualFences | undefined;
 }
 
 /** The ports as a site's function gets them, with the names of earlier releases. It gets only those that it lists in `uses`. */
@@ -121,6 +124,7 @@ const everyPort: Readonly<Record<keyof (Ports & RuntimePorts), true>> = {
   diagnoses: true,
   baselines: true,
   evictions: true,
+  manualFences: true,
   gpus: true,
   gpuRepairs: true,
   repairs: true,

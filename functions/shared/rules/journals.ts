@@ -136,6 +136,10 @@ export const restorePrefix = "restore its old configuration: ";
 
 /** The step in which a recovery asks whether to power on a machine that it has found off. */
 export const powerOnQuestion = "bring it back";
+/** The prefix of the steps that fence a machine on an operator's confirmation. A number follows. */
+export const manualFencePrefix = "manual fence ";
+/** The step in which a recovery waits for an operator to start a machine after a manual fence. */
+export const plugInWait = "wait until it is plugged in";
 /** The step in which a recovery leaves a machine off after a blackout. */
 export const coldStartWait = "the site lost power: waiting for lightsout cold-start";
 

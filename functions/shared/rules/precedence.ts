@@ -19,7 +19,7 @@ import {
 } from "#events";
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
 import { isApplyingFirmware } from "./firmware/journal.ts";
-import { foundOff, installerStep, isInTrial } from "./journals.ts";
+import { foundOff, installerStep, isInTrial, plugInWait } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
@@ -229,6 +229,8 @@ function isOvertaken(by: Rival, holder: Rival): boolean {
   if (holder.function === "etcd-bootstrap") return false;
   const waits = onlyWaits(holder.entries) || (waitsForStorage(holder) && !isOrder(holder));
   if (!recoveries.includes(holder.function)) return isLoss(by) && waits && lastDisruption(holder.entries) === undefined;
+  // A machine that was plugged in again may stay off or hang, and its BMC may work again.
+  if (by.function === "recover" && isLoss(by) && stallOf(holder.entries)?.step === plugInWait) return true;
   return by.function === "recover" && holder.function === "node-lost" && lastDisruption(holder.entries) === undefined;
 }
 

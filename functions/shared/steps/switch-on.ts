@@ -1,4 +1,4 @@
-import { type Act, type ActOutcome, answerOrReason, type Duration, ignoreDeviceFailure, type Step } from "#events";
+import { type Act, type ActOutcome, answerOrReason, type Duration, ignoreDeviceFailure, type Observation, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, requireOutlets, unprovenNow, whatAnswersOn } from "../probes/mains.ts";
@@ -46,9 +46,9 @@ export async function switchOn(machine: string, step: Step, ports: Ports, adapt:
 function powerOnUnlessRunning(machine: string, step: Step, ports: Ports): Act {
   const act = powerOn(machine, ports);
   let firstRenewal: string | undefined;
-  const before: Act["observe"] = async (signal) => {
+  const orRunning = async (observe: Act["observe"], signal: AbortSignal): Promise<Observation> => {
     try {
-      return await (act.before ?? act.observe)(signal);
+      return await observe(signal);
     } catch (error) {
       const isMarked = step.left("cordon") ?? step.left("out-of-service-taint");
       const renewal = isMarked && (await nodeIfReachable(machine, ports, signal))?.leaseRenewed;
@@ -57,7 +57,7 @@ function powerOnUnlessRunning(machine: string, step: Step, ports: Ports): Act {
       return { is: "done", isNeedless: true, seen: "its BMC is not responding, but its kubelet is running" };
     }
   };
-  return { ...act, before };
+  return { ...act, before: (signal) => orRunning(act.before ?? act.observe, signal), observe: (signal) => orRunning(act.observe, signal) };
 }
 
 /**

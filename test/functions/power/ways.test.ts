@@ -98,7 +98,7 @@ describe("a machine with only Wake-on-LAN", () => {
     const { box, rig } = await rigWith({ ...wol, foundOff: "power-on" });
     box.press("off");
     expect(await rig.ended(await lost(rig, machine))).toBe("ok");
-    await shows(rig, await lost(rig, machine), "If it is hung, power it off manually");
+    await shows(rig, await lost(rig, machine), "Wake-on-LAN did not start it");
     expect(box.did.taint).toBe(0);
   });
 
@@ -110,7 +110,7 @@ describe("a machine with only Wake-on-LAN", () => {
     const life = () => Promise.reject(new Error("it was probed a second time"));
     Object.assign(power, attestedPowers({ powers: { ...power }, attestation, life, end: async () => undefined }));
     const run = await lost(rig, machine);
-    await shows(rig, run, "lightsout attest box off");
+    await shows(rig, run, "Wake it now?");
     box.press("off");
     const [since = "", until = ""] = [0, 240 * minutes].map((ms) => new Date(rig.clock.now() + ms).toISOString());
     await rig.runtime.settings.setAttestation(machine, { by: "alice", reason: "I saw it off", since, until });

@@ -388,12 +388,9 @@ test("a machine that a person switches off in the same minute does not cause a f
 test("a machine without a BMC is not cordoned, because it cannot be recovered: a person is asked to restart it", async () => {
   const rig = await startRig({ machines: [...rack.filter((name) => name !== "gpu-02"), { name: "gpu-02", withoutBmc: true }] });
   const run = await lost(rig);
-  const since = rig.clock.mono();
-  expect(await rig.ended(run)).toBe("refused");
-  // It does not wait for a BMC that will never answer.
-  expect(rig.clock.mono() - since).toBeLessThan(10 * 60_000);
+  await rig.pass(5);
   expect(rig.world.machine("gpu-02").did.cordon).toBe(0);
-  expect(await rig.runtime.incidents.of("gpu-02")).toMatchObject({ last: { why: expect.stringContaining("it has no BMC") } });
+  expect(await rig.runtime.incidents.of("gpu-02")).toMatchObject({ manualFence: { stage: "check", cause: "no-bmc", run } });
 });
 
 test("a machine that is switched on while it is tainted: the taint is removed and the new boot is verified", async () => {

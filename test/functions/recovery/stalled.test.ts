@@ -56,6 +56,27 @@ test.each(["off", "on"])(
   },
 );
 
+test.each([
+  ["its machine returns", 0],
+  ["the BMC returns and shows that it was lost", 1],
+])("a power-on whose BMC died after the request needs no operator when %s", async (_, ignores) => {
+  const { box, listed, rig } = await start();
+  const power = rig.world.ports.power.of(machine);
+  const { on } = power;
+  power.on = async (permit) => {
+    power.on = on;
+    box.bmc.ignores = ignores;
+    const answer = await on(permit);
+    box.bmc.silent = true;
+    return answer;
+  };
+  box.host.bootMs = 4 * minutes;
+  const run = await lost(rig);
+  await rig.until("it is listed", async () => (await listed()).length === 1);
+  box.bmc.silent = ignores === 0;
+  expect([await rig.ended(run), serves(box), box.node.taintedAt, box.did.on]).toEqual(["ok", true, undefined, 1]);
+});
+
 test("a BMC that is busy for hours is asked ever more rarely, and its recovery stays listed", async () => {
   const { box, listed, rig } = await start();
   box.bmc.busyUntil = rig.clock.mono() + 3 * hours;

@@ -14,7 +14,7 @@ import { examineOs } from "./examine.ts";
 
 export interface DiagnosisSources {
   readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "site" | "specs">;
-  readonly ports: Omit<Ports, "capacity" | "diagnoses" | "evictions">;
+  readonly ports: Omit<Ports, "capacity" | "diagnoses" | "evictions" | "manualFences">;
 }
 
 /** A machine that has a diagnosis. */

@@ -1,0 +1,64 @@
+// The readings of a recovery that cannot cut the power. None of them waits for the timeout of a dead BMC.
+import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
+import type { PowerStatus, Powers } from "#adapters/power/port.ts";
+import { ifAnswered, raceAbort, withTimeout } from "#events";
+import type { Ports } from "../../shared/define/define.ts";
+import { isMovedByTaint } from "../../shared/probes/evicted.ts";
+import { whatAnswersOn } from "../../shared/probes/mains.ts";
+
+const briefMs = 5000;
+
+/** The result of `work`, or `undefined` if it takes more than a few seconds. The work is not cancelled. */
+export async function ifQuick<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result | undefined> {
+  const soon = withTimeout(signal, briefMs);
+  try {
+    return await raceAbort(work, soon);
+  } catch (error) {
+    if (signal.aborted || error !== soon.reason) throw error;
+    return undefined;
+  }
+}
+
+/** Kubernetes replaces a stateless pod of a Deployment by itself, and never replaces a pod without an owner. */
+const waitsForFence = (pod: OwnedPod): boolean =>
+  isMovedByTaint(pod) && !hasEnded(pod) && (pod.hasStorage || (pod.controller !== "replicas" && pod.owner !== undefined));
+
+/** The pods that only a fence can free. If their pods were deleted by force, the volumes that are still attached are named instead. */
+export async function readStuckPods(machine: string, { cluster }: Ports, signal: AbortSignal): Promise<string[]> {
+  const pods = (await cluster.podsWithOwners(machine, signal)).filter(waitsForFence);
+  if (pods.length > 0) return pods.map(({ name, namespace }) => `${namespace}/${name}`).toSorted();
+  return (await cluster.attachments(machine, signal, { exceptTolerating: true })).map((name) => `volume ${name}`).toSorted();
+}
+
+/** What shows that the machine is running; `undefined` if nothing does. */
+export async function signOfLife(machine: string, ports: Ports, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const service = await whatAnswersOn(machine, ports, signal);
+  if (service !== undefined) return `${service} responds`;
+  const node = await ports.cluster.node(machine, signal);
+  return node?.ready === "true" || node?.ready === "false" ? "its Node reports" : undefined;
+}
+
+/** Why the operator's confirmation allows no fence now; `null` if it does. Ends a confirmation that a reading contradicts. */
+export async function whyUnconfirmed(machine: string, ports: Ports, signal: AbortSignal): Promise<string | null> {
+  const { manualFences, power } = ports;
+  // This reading has no signal, so that the late On of a slow BMC still ends the attestation.
+  const reading = ifAnswered(() => power.of(machine).state());
+  const [life, status] = await Promise.all([signOfLife(machine, ports, signal), ifQuick(reading, signal)]);
+  if ((await manualFences.attestation(machine)) !== "confirms") return "the confirmation that it is off is no longer valid";
+  const contradiction = life ?? (status && !status.attested ? `its power can be read again (${status.raw})` : null);
+  if (contradiction !== null) await manualFences.endAttestation(machine, contradiction);
+  return contradiction;
+}
+
+/** Power readings in which the operator's confirmation replaces the BMC. */
+export function confirmedPowers(ports: Ports): Powers {
+  const stateOf = async (machine: string, signal: AbortSignal | undefined): Promise<PowerStatus> => {
+    if ((await ports.manualFences.attestation(machine)) === "confirms")
+      return { state: "off", attested: true, raw: "off, confirmed by an operator" };
+    const life = await signOfLife(machine, ports, signal);
+    if (life !== undefined) return { state: "on", raw: `on: ${life}` };
+    const status = await ifAnswered(() => ports.power.of(machine).state(signal));
+    return status && !status.attested ? status : { state: "unknown", raw: "unknown: the confirmation is no longer valid" };
+  };
+  return { of: (machine, why) => ({ ...ports.power.of(machine, why), state: (signal) => stateOf(machine, signal) }) };
+}

@@ -1,0 +1,85 @@
+// The fence of a machine that an operator has unplugged. Lightsout sends the machine nothing.
+import { type Act, GateMissedError, noDeadline, nodeReady, RefusedError, StalledError, type Step } from "#events";
+import type { Ports } from "../../shared/define/define.ts";
+import { manualFencePrefix, plugInWait } from "../../shared/rules/journals.ts";
+import { cordonLost } from "../../shared/steps/cordon-lost.ts";
+import { releaseStorage, StartedWhileFencedError } from "../../shared/steps/release-storage.ts";
+import { uncordon } from "../../shared/steps/service.ts";
+import { outageAttempts, prefixed, unlessNeedless } from "../../shared/steps/steps.ts";
+import { confirmedPowers, readStuckPods, signOfLife, whyUnconfirmed } from "../probes/manual-fence.ts";
+import type { Unplugged } from "./ask-to-unplug.ts";
+
+/** The confirmation has expired, was withdrawn or was contradicted before the taint was set. */
+class LapsedError extends Error {}
+
+/** Makes an action send nothing unless the confirmation is still valid. */
+function whileConfirmed(act: Act, ports: Ports): Act {
+  const { machine, verb } = act;
+  return {
+    ...unlessNeedless((signal) => whyUnconfirmed(machine, ports, signal), act),
+    async perform(permit) {
+      try {
+        return await act.perform(permit);
+      } catch (error) {
+        if (!(error instanceof RefusedError)) throw error;
+        // The next attempt finds no confirmation and journals that, so a resumed run takes the same path.
+        const why = "the last check could not verify that it is off";
+        await ports.manualFences.endAttestation(machine, why);
+        throw new GateMissedError(machine, verb, `not sent: ${why}`);
+      }
+    },
+  };
+}
+
+/**
+ * Cordons and taints the Node, and waits until its pods and volumes are gone. Returns false if the operator must confirm again.
+ *
+ * @param round tells the steps of one confirmation from those of the next
+ */
+export async function freePodsOfUnplugged(machine: string, round: number, run: Step, ports: Ports): Promise<boolean> {
+  const step = prefixed(run, `${manualFencePrefix}${round}: `);
+  const confirmedStep: Step = {
+    ...step,
+    async act(name, act, options) {
+      const outcome = await step.act(name, whileConfirmed(act, ports), options);
+      const wasNeverSent = outcome.result === "left-undone" && outcome.failure === undefined && !outcome.isUnconfirmed;
+      if (outcome.code === "not-needed" || wasNeverSent) throw new LapsedError();
+      return outcome;
+    },
+  };
+  try {
+    await cordonLost(machine, confirmedStep, ports);
+    await releaseStorage(machine, confirmedStep, { ...ports, power: confirmedPowers(ports) });
+    return true;
+  } catch (error) {
+    if (error instanceof StartedWhileFencedError) return true;
+    if (!(error instanceof LapsedError)) throw error;
+    if (!step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+    return false;
+  }
+}
+
+/** Ends the confirmation's authority, tells the operator to plug the machine in, and waits without a deadline until it responds. */
+export async function untilPluggedIn(machine: string, { cause }: Unplugged, step: Step, ports: Ports): Promise<void> {
+  const { manualFences } = ports;
+  let pods: readonly string[] | undefined;
+  const responds = async (signal: AbortSignal): Promise<string> => {
+    const life = await signOfLife(machine, ports, signal);
+    if (life !== undefined) return life;
+    if (pods?.length !== 0) pods = await readStuckPods(machine, ports, signal);
+    await manualFences.set(machine, { manualFence: { stage: "plug-in", cause, run: step.self.run, pods } });
+    throw new StalledError("an operator must plug it in and power it on");
+  };
+  const life = await step.until(plugInWait, responds, {
+    every: "15s",
+    within: noDeadline,
+    paused: true,
+    countsOutages: true,
+    wakeOn: nodeReady,
+  });
+  const endFence = async (): Promise<void> => {
+    await manualFences.set(machine, {});
+    if (await manualFences.attestation(machine)) await manualFences.endAttestation(machine, `it is back: ${life}`);
+  };
+  await step.run("end the manual fence", endFence, { attempts: outageAttempts });
+}

@@ -1,0 +1,60 @@
+import { type ActOutcome, commandText, confirmOffCommand, minuteMs, type Step, unplugText } from "#events";
+import type { Ports } from "../../shared/define/define.ts";
+import { graceMsOf } from "../../shared/probes/watcher.ts";
+import { cordonLost } from "../../shared/steps/cordon-lost.ts";
+import { isInMaintenance } from "../../shared/steps/maintenance.ts";
+import { powerOn } from "../../shared/steps/power.ts";
+import { nodeIfReachable } from "../../shared/steps/restarted.ts";
+import { orBackInService } from "../../shared/steps/service.ts";
+import { prefixed } from "../../shared/steps/steps.ts";
+import { readStuckPods } from "../probes/manual-fence.ts";
+
+/** A requested recovery has no grace period, but its machine needs time to boot too. */
+const leastBootMs = 3 * minuteMs;
+
+/**
+ * Cordons an unresponsive machine that has only Wake-on-LAN, and wakes it once. Its storage is not released. The machine is `down` if it
+ * has not responded within its grace period, or if an operator has attested that it is off.
+ */
+export async function wakeLost(machine: string, run: Step, ports: Ports): Promise<"woken" | "back" | "down"> {
+  const step = prefixed(run, "without a fence: ");
+  const isAttested = async (): Promise<boolean> =>
+    ["confirms", "unrequested"].includes((await ports.manualFences.attestation(machine)) ?? "");
+  if (await step.read("see whether it is attested off", isAttested)) return "down";
+  await cordonLost(machine, step, ports);
+
+  // Somebody may be working on an unresponsive machine, so it is woken without approval only if it is configured with `foundOff: power-on`.
+  const mayStart =
+    ports.inventory.machine(machine).foundOff === "power-on" &&
+    !(await step.read("see whether it is in maintenance", (signal) => isInMaintenance(machine, ports, signal)));
+  if (!mayStart) {
+    const look = async (signal: AbortSignal): Promise<"back" | "down" | null> => {
+      if ((await nodeIfReachable(machine, ports, signal))?.ready === "true") return "back";
+      return (await isAttested()) ? "down" : null;
+    };
+    const ask = await wakeQuestion(machine, step, ports);
+    const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
+    await orBackInService(machine, step, ports, () => step.approve("look at it", question));
+    const found = await step.read("see what has become of it", look);
+    if (found) return found;
+  }
+  const bootMs = await step.read("how long it may take to return", async () => Math.max(leastBootMs, await graceMsOf(machine, ports)));
+  const { result } = await step.act("power on", { ...powerOn(machine, ports), settle: `${bootMs}ms`, within: "1m" }, { attempts: 1 });
+  return afterWake[result];
+}
+
+const afterWake = { done: "woken", already: "back", "left-undone": "down" } as const satisfies Record<ActOutcome["result"], string>;
+
+/** An operator who finds the machine dead need not wait for a wake to fail, so the question also offers the manual fence. */
+async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<string> {
+  const { manualFences } = ports;
+  const offersFence = await step.run("offer a manual fence", async (signal) => {
+    if ((await readStuckPods(machine, ports, signal)).length === 0 || (await manualFences.obstacle(machine))) return false;
+    await manualFences.set(machine, { fenceRequest: step.self.run });
+    return true;
+  });
+  const ask =
+    `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached. Lightsout can only wake it. ` +
+    "If it is hung, power it off manually. If it is off, somebody may be working on it. Wake it now?";
+  return offersFence ? `${ask} If it is dead, ${unplugText}, then free its pods: ${commandText(confirmOffCommand(machine))}` : ask;
+}
