@@ -7,6 +7,7 @@ import {
   type Clock,
   type Controller,
   explain,
+  ifAnswered,
   ignoreDeviceFailure,
   LightsoutError,
   type Round,
@@ -14,11 +15,10 @@ import {
   recordChanges,
   resyncMs,
   type Settings,
+  timeoutOn,
   UnsupportedError,
   type Worker,
   withRest,
-  ifAnswered,
-  timeoutOn,
 } from "#events";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { whatAnswersOn } from "#functions/shared/probes/mains.ts";

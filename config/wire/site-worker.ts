@@ -27,6 +27,7 @@ import { createGpus } from "#functions/gpus/controllers/gpus.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { createEvictions } from "#functions/recovery/controllers/eviction/evictions.ts";
+import { createManualFences } from "#functions/recovery/controllers/manual-fences.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/controllers/patience.ts";
 import { createBaselines } from "#functions/repair/controllers/baseline/baselines.ts";
 import { createDiagnoses, explainOutage } from "#functions/repair/controllers/diagnosis/diagnoses.ts";
@@ -46,7 +47,6 @@ import { createMakeSafe } from "#functions/shared/steps/make-safe.ts";
 import { siteSecrets } from "../schema/function-secrets.ts";
 import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
-import { createManualFences } from "#functions/recovery/controllers/manual-fences.ts";
 import { endingAttestations, withAttestations } from "./attested.ts";
 import { functionFor, isBuiltin, withBudgets } from "./functions.ts";
 import { policyOf, stopFile } from "./policy.ts";
@@ -155,7 +155,13 @@ export function createSiteWorker(
     ...others,
     diagnoses: createDiagnoses({ runtime, ports: others }),
     evictions: createEvictions({ runtime, ports: others, stopFile: stopped, storm }),
-    manualFences: createManualFences({ runtime, ports: others, stopFile: stopped, storm, endAttestation: endingAttestations(site, accept) }),
+    manualFences: createManualFences({
+      runtime,
+      ports: others,
+      stopFile: stopped,
+      storm,
+      endAttestation: endingAttestations(site, accept),
+    }),
     capacity: createCapacity({ runtime, ports: others, stopFile: stopped, storm }, { needsDrills: drills }),
   };
 

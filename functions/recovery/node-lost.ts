@@ -12,11 +12,11 @@ import { type Before, noteBefore, proveReturned, returnToService, uncordon } fro
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
-import { recoverWithoutCut } from "./steps/without-cut.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
 import { verifyLoss } from "./steps/silence.ts";
+import { recoverWithoutCut } from "./steps/without-cut.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and

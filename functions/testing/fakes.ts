@@ -33,7 +33,8 @@ import {
   type FakeSnapshots,
   type FakeStorage,
   noCapacity,
-  noChildRuns, noManualFences,
+  noChildRuns,
+  noManualFences,
 } from "./memory-ports.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";

@@ -57,7 +57,11 @@ test.for([6, 45])("a confirmation after %i minutes frees the pods of an unplugge
   withRig({}, async (rig) => {
     const { box, clock, phones, type } = rig;
     const pods = startPods(rig);
-    const shown = () => phones.of(onCall).flatMap(({ lines, over, text }) => (over ? [] : [text, ...lines])).join("\n");
+    const shown = () =>
+      phones
+        .of(onCall)
+        .flatMap(({ lines, over, text }) => (over ? [] : [text, ...lines]))
+        .join("\n");
     await type(`lightsout trust ${box.name} ask`);
     box.feed(false);
     await clock.sleep(after * minutes);

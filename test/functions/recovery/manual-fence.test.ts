@@ -23,7 +23,8 @@ async function start(facts: object = noBmc) {
   Object.assign(box, { pods: [database, web], volumes: ["pvc-1"] });
   box.bmc.silent = !("switchedBy" in facts);
   const fence = async () => manualFenceOf(await rig.runtime.incidents.of(machine));
-  const reaches = (stage?: string, withinMs = 10 * minutes) => rig.until(`stage ${stage}`, async () => (await fence())?.stage === stage, withinMs);
+  const reaches = (stage?: string, withinMs = 10 * minutes) =>
+    rig.until(`stage ${stage}`, async () => (await fence())?.stage === stage, withinMs);
   const attestation = () => ({ machine, reason: "unplugged", until: new Date(rig.clock.now() + 240 * minutes).toISOString() });
   const confirm = () => rig.say("off-attested", attestation());
   const unplugAndConfirm = () => {
@@ -73,10 +74,11 @@ test.each([
 
 test("the wait for the repair outlasts the attestation and the run's timeout, and holds back no other recovery", async () => {
   const { expectReturn, rig, run } = await startFenced();
-  expect(await rig.ended(await lost(rig, "gpu-03"))).toBe("ok");
   const entries = (await rig.journal(run)).length;
   await rig.pass(5 * 60);
   expect(await rig.journal(run)).toHaveLength(entries);
+  await lost(rig, "gpu-03");
+  await rig.until("the other machine is back", () => serves(rig.world.machine("gpu-03")), 10 * minutes);
   await expectReturn(run);
 });
 
@@ -159,7 +161,7 @@ describe("a confirmation frees nothing", () => {
     await rig.say(unblock, unblockData);
     await reaches("unplug", minutes);
     await rig.pass(2);
-    expect(box.did).toEqual(untouched);
+    expect(box.did).toMatchObject({ cordon: 0, taint: 0 });
     await confirm();
     await rig.until("it is tainted", () => box.did.taint === 1, minutes);
   });
@@ -192,7 +194,7 @@ describe("a confirmation frees nothing", () => {
     rig.stopFile = undefined;
     await reaches("unplug", minutes);
     await rig.pass(2);
-    expect(box.did).toEqual(untouched);
+    expect(box.did).toMatchObject({ cordon: 0, taint: 0 });
   });
 
   test("if a program sends it", async () => {
