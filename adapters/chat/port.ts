@@ -93,10 +93,15 @@ export const commands = {
   release: { takes: "<machine>", does: "End a hold or a quarantine" },
   freeze: { takes: "[reason]", does: "Stop all actions on all machines" },
   "cold-start": { takes: "[reason]", does: "Start the machines after a power failure" },
+  recover: { takes: "<machine> [now]", does: "Plan a recovery, then start it" },
+  attest: { takes: "<machine> off [reason]", does: "Confirm that it is unplugged" },
 } as const;
 
+/** Menus are limited, so these come last. Otherwise they could displace a command that a site already uses. */
+const lastInMenus: readonly string[] = ["recover", "attest"];
+
 /** Built-in commands that are newer than sites' own commands. A site's command with such a name replaces the built-in one. */
-export const replaceableCommands: readonly string[] = ["cold-start"];
+export const replaceableCommands: readonly string[] = ["cold-start", ...lastInMenus];
 
 /** The built-in commands that none of the site's own replaces. */
 export const builtinCommands = (own: readonly Pick<ChatCommand, "name">[]): (keyof typeof commands)[] =>
@@ -105,6 +110,9 @@ export const builtinCommands = (own: readonly Pick<ChatCommand, "name">[]): (key
 /** A command in the menu of a service. */
 export type MenuItem = Pick<ChatCommand, "name" | "takes" | "does">;
 
-/** The built-in commands and then the site's own, up to the number that a service accepts. */
-export const menuItems = (own: readonly MenuItem[], max: number): MenuItem[] =>
-  [...builtinCommands(own).map((name) => ({ name, ...commands[name] })), ...own].slice(0, max);
+/** The built-in commands and the site's own, up to the number that a service accepts. */
+export function menuItems(own: readonly MenuItem[], max: number): MenuItem[] {
+  const builtin = builtinCommands(own).map((name) => ({ name, ...commands[name] }));
+  const { first = [], last = [] } = Object.groupBy(builtin, ({ name }) => (lastInMenus.includes(name) ? "last" : "first"));
+  return [...first, ...own, ...last].slice(0, max);
+}

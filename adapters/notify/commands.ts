@@ -1,5 +1,4 @@
 import {
-  type Accepted,
   coldStartRequested,
   cut,
   type Duration,
@@ -21,16 +20,15 @@ import { formatIsoTimes } from "#plain";
 import { builtinCommands, commands } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
+import { attest, recover } from "./recovery-commands.ts";
+import { repeatedText, replyToOrder } from "./replies.ts";
 import { stateOf, statesOf } from "./wording.ts";
 
 type Name = keyof typeof commands;
 /** Returns the reply, or `undefined` if the words do not fit the command. */
-type Handler = (words: readonly string[], send: Send, context: NotifierContext) => Promise<readonly string[] | undefined>;
+type Handler = (words: readonly string[], send: Send, context: NotifierContext, caller: Caller) => Promise<readonly string[] | undefined>;
 
-const repeatedText = "This command was already handled, so it was not repeated.";
 const maxListed = 6;
-/** How long the reply to an order waits for the end of its run, to tell of a refusal. */
-const refusalMs = 2000;
 
 /** Carries out what a person has written, and returns the reply. */
 export async function runCommand(text: string, caller: Caller, send: Send, context: NotifierContext): Promise<readonly string[]> {
@@ -45,20 +43,25 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
     ...builtinCommands(own.map(({ command }) => command)).map((name) => ({
       name,
       ...commands[name],
-      run: async () => (await handlers[name](words, send, context))?.map(context.policy.withLocalTimes),
+      words: name === "attest" ? withoutReasonFlag(words) : words,
+      run: async (given: readonly string[]) => (await handlers[name](given, send, context, caller))?.map(context.policy.withLocalTimes),
     })),
     ...own.map((event) => ({
       ...event.command,
-      run: () => runFunctionCommand(event, words, { caller, send }, context),
+      words,
+      run: (given: readonly string[]) => runFunctionCommand(event, given, { caller, send }, context),
     })),
   ];
   // Telegram's menu has underscores for hyphens.
   const command = all.find(({ name }) => name === first.toLowerCase().replaceAll("_", "-"));
   if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`), `${helpUsage}: Explain a problem`];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
-  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run();
+  const reply = command.words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run(command.words);
   return reply ?? [`Nothing was done. Usage: ${usageOf(command)}`];
 }
+
+/** Messages offer `attest` as a command of the CLI, which must also work when it is pasted. */
+const withoutReasonFlag = (words: readonly string[]): string[] => words.filter((word) => !/^(--|—|–)reason$/.test(word));
 
 const helpUsage = "help problem <kind>";
 
@@ -138,22 +141,13 @@ const handlers: Readonly<Record<Name, Handler>> = {
   },
   freeze: async (words, send) => [await freeze(words.join(" ") || "from chat", send)],
   "cold-start": (words, send, context) => coldStart(words.join(" ") || "from chat", send, context),
+  recover,
+  attest,
 };
 
 /** Requests a cold start. Its approval request follows as a message. */
 export async function coldStart(reason: string, send: Send, context: NotifierContext): Promise<string[]> {
   return replyToOrder("cold start", await send(coldStartRequested, { reason: cut(reason, 200) }), context);
-}
-
-async function replyToOrder(
-  what: string,
-  { repeated, runs: [run = ""], waits = [] }: Accepted,
-  context: NotifierContext,
-): Promise<string[]> {
-  if (repeated) return [repeatedText];
-  await context.runtime.clock.sleep(refusalMs);
-  const summary = (await context.operator.run(run).catch(() => undefined))?.summary;
-  return [summary ? `${what}, ${summary.status}: ${summary.reason}` : `${what} is queued.`, ...waits];
 }
 
 /** Holds a machine. A hold that lasts longer stays as it is, because somebody may rely on it. */

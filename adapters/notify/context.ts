@@ -1,6 +1,6 @@
 import type { Accepted, Place, RuntimeContext } from "#events";
 import type { Chat } from "../chat/port.ts";
-import type { OperatorApi, Role } from "../operator/port.ts";
+import type { OperatorApi, PlannedRun, Role } from "../operator/port.ts";
 
 /** What the notifier works with. */
 export interface NotifierContext {
@@ -50,6 +50,8 @@ export interface Caller {
   noteRefusal(detail: string): void;
   /** Sends an event in the caller's name. The same `id` is the same event. */
   send(event: { readonly type: string }, data: object, id: string): Promise<Accepted>;
+  /** What would follow if the caller sent this event. Needs the role operator. */
+  plan(event: { readonly type: string }, data: object): Promise<readonly PlannedRun[]>;
 }
 
 /** Sends the one event of a command or a button. */

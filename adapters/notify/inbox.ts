@@ -1,6 +1,6 @@
 import { explain, LightsoutError, oneAtATime, stableId } from "#events";
 import type { Inbox, Sender } from "../chat/port.ts";
-import { hasRole, submitEvent } from "../operator/submit.ts";
+import { hasRole, planSubmission, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
 import { runCommand } from "./commands.ts";
 import type { Caller, NotifierContext } from "./context.ts";
@@ -54,14 +54,20 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
     throw new LightsoutError("LO_CHAT_FORBIDDEN", `This needs the role ${needed}, and ${person} has the role ${role}`);
   };
   const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name } as const;
+  const noteRefusal = (detail: string): void => operator.note({ by: name, ingress: sender.ingress, what: "refused", detail });
   return {
     name,
     person,
     chat: kind,
     role,
     requireRole,
-    noteRefusal: (detail) => operator.note({ by: name, ingress: sender.ingress, what: "refused", detail }),
+    noteRefusal,
     isMember: member !== undefined,
     send: ({ type }, data, id) => submitEvent(operator, { ...sender, type, data, id }, requireRole),
+    plan({ type }, data) {
+      if (!hasRole(role, "operator")) noteRefusal(`${type} needs the role operator`);
+      requireRole("operator");
+      return planSubmission(operator, { ...sender, type, data });
+    },
   };
 }

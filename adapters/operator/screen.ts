@@ -1,4 +1,4 @@
-import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Trust, Verdict } from "#events";
+import type { AttentionEntry, Hold, ManualFence, Obligation, RunStatus, RunSummary, Suggestion, Trust, Verdict } from "#events";
 import type { ReadinessState } from "./readiness.ts";
 import type { CapacityView } from "./schema/capacity.ts";
 import type { GpuRow } from "./schema/gpus.ts";
@@ -27,6 +27,8 @@ export interface Board {
   readonly troubles: { readonly [Part in "store" | "cluster"]?: string | undefined };
   readonly frozen: { readonly reason: string; readonly by: string; readonly since: string } | null;
   readonly machines: readonly Tile[];
+  /** The first few machines that are down. Those that need an operator come first. */
+  readonly down: readonly DownCard[];
   /** What most lost machines share. */
   readonly common: readonly { readonly what: string; readonly lost: number; readonly of: number }[];
   /** The runs that have not ended, then the newest others. */
@@ -71,6 +73,8 @@ export interface Tile {
   readonly bootMs?: number | undefined;
   readonly run?: string | undefined;
   readonly lost?: true | undefined;
+  /** It should serve, does not, and is not held. */
+  readonly down?: true | undefined;
   /** What is wrong with a machine that is held. */
   readonly trouble?: string | undefined;
   /** It has a BMC, and has never passed a drill. */
@@ -86,6 +90,23 @@ export interface Tile {
   readonly unprotected?: true | undefined;
 }
 
+/** A machine that is down. */
+export interface DownCard {
+  readonly machine: string;
+  readonly since?: number | undefined;
+  /** The first stuck pods as `namespace/name`, and the number of all. Absent while they cannot be listed. */
+  readonly pods?: { readonly names: readonly string[]; readonly total: number } | undefined;
+  /** The id of the problem that is about this outage alone. */
+  readonly problem?: string | undefined;
+  /** The end of its grace period, while Lightsout waits for that. */
+  readonly graceEndsAt?: number | undefined;
+  /** When its run powered it on. */
+  readonly poweredOnAt?: number | undefined;
+  /** Set if Lightsout cannot cut its power. */
+  readonly manualFence?: ManualFence["stage"] | undefined;
+  readonly advice: readonly Suggestion[];
+}
+
 export interface RunLine {
   readonly id: string;
   readonly function: string;
@@ -99,7 +120,10 @@ export interface RunLine {
   readonly reason: string;
   readonly startedAt: number;
   readonly updatedAt: number;
+  /** If `isBlocked`, when the run checks again. Otherwise the latest end of its current wait, which is often a timeout. */
   readonly nextWake?: number | undefined;
+  /** A guard or another run holds it back. */
+  readonly isBlocked?: true | undefined;
   /** How far an open rollout is. */
   readonly progress?: string | undefined;
   /** The order that reverses it, while the machine is as the run left it. */
@@ -162,6 +186,7 @@ export interface SiteHistory {
 export type MachineHistory = Readonly<Record<"powered" | "ready" | "watts", Series>>;
 
 export interface MachineDetails extends MachineHistory {
+  readonly down?: DownCard | undefined;
   readonly runs: readonly RunLine[];
   readonly gpus: readonly GpuRow[];
   /** The newest first. `at` is when its Node became Ready; `cold` says that Lightsout switched it on. */

@@ -9,6 +9,8 @@ export interface Field {
   readonly hint?: string;
   readonly choices?: readonly string[];
   readonly required?: true;
+  /** What the field holds when its dialog opens. */
+  readonly preset?: string | true;
 }
 
 export type Values = Readonly<Record<string, unknown>>;
@@ -26,8 +28,8 @@ export interface Order {
   readonly against?: Objection["against"][number];
   /** What its target is, if that may be something else than a machine. */
   readonly scope?: Hold["scope"];
-  /** The person must type the machine's name. */
-  readonly wipes?: true;
+  /** The person must type the machine's name, after this warning. */
+  readonly danger?: string;
   /** @param asOf the time of what the person saw, so that a newer hold or freeze is not lifted */
   request(target: string, values: Values, asOf: string): Call;
   /** One request for several machines. The server then takes them one at a time, and needs no open page. */
@@ -43,6 +45,7 @@ const flag = (name: string, label: string): Field => ({ name, label, type: "chec
 const hard = flag("hard", "Force off without a graceful shutdown");
 const fence = flag("fence", "Force off, and release its pods and volumes");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
+const wipes = "This wipes disks";
 const forcing = [flag("gentle", "Skip the forced power-off"), flag("forceOff", "Force off even a control plane or storage node")];
 /** The version of Talos that an upgrade goes to. */
 export const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Default: the declared version" };
@@ -157,20 +160,23 @@ export const orders = {
     atOnce,
     confirm,
   ),
-  rebuild: { ...run("Rebuild", "Wipes and reinstalls the machine.", "rebuild-requested", "off", confirm), wipes: true },
-  install: { ...run("Install", "Writes Talos to the disk of a new machine.", "install-requested", "on", confirm), wipes: true },
+  rebuild: { ...run("Rebuild", "Wipes and reinstalls the machine.", "rebuild-requested", "off", confirm), danger: wipes },
+  install: { ...run("Install", "Writes Talos to the disk of a new machine.", "install-requested", "on", confirm), danger: wipes },
   drift: order("Check for drift", "Compares the machine with its declared state. Repairs what drift.repair allows.", [], (machine) =>
     event("drift-check-requested", { machine }),
   ),
   retire: order("Retire", "Stops recovering and waking it. It is not drained or powered off.", [reason, confirm], (machine, values) =>
     event("node-retired", { machine, ...values, reason: values.reason ? `retired: ${values.reason}` : "retired" }),
   ),
-  attest: order(
-    "Confirm power is off",
-    "Check the machine first: its volumes may be attached elsewhere afterwards.",
-    [mustSayWhy, lasts("4h")],
-    at("POST", "v1/machines/*/attestation"),
-  ),
+  attest: {
+    ...order(
+      "Confirm power is off",
+      "Confirm only after you have cut its power yourself. Its pods and volumes may then move to other machines.",
+      [mustSayWhy, lasts("4h")],
+      at("POST", "v1/machines/*/attestation"),
+    ),
+    danger: "If it still runs, this can corrupt data",
+  },
   withdraw: order(
     "Withdraw confirmation",
     "The machine is treated as off only if its BMC confirms it.",

@@ -33,7 +33,10 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
     startedAt: Date.parse(startedAt),
     updatedAt: Date.parse(updatedAt),
   };
-  if (status !== "finished") return { ...about, open: true, status, reason: guardWait(summary) ?? reason, nextWake: timeOf(nextWake) };
+  if (status !== "finished") {
+    const isBlocked = (summary.guard ?? summary.behind) !== undefined || undefined;
+    return { ...about, open: true, status, reason: guardWait(summary) ?? reason, nextWake: timeOf(nextWake), isBlocked };
+  }
   const outcome = outcomeOfRun(summary) ?? { status: "failed" };
   const detail = endingText(outcome);
   const ended = outcome.status;

@@ -1,8 +1,11 @@
-import { redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
+import { type DownCard, redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
 import { cached, dayMs, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
+import { nodesSeen } from "../../shared/fleet/nodes-seen.ts";
 import { traitsById } from "../../shared/rules/traits.ts";
 import { listGpus } from "../gpus.ts";
+import { readShownFacts } from "../shown-facts.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
+import { createDownCards } from "./down.ts";
 import { detailsOf, linesOf } from "./run.ts";
 import { stepsToCome } from "./steps-to-come.ts";
 import { machineHistory } from "./uptime.ts";
@@ -24,9 +27,19 @@ export function createScreen(sources: ScreenSources): ScreenApi {
   const { operator, ports, runs, runtime } = sources;
   const { clock, site, store } = runtime;
   const traitsOf = traitsById(runtime.specs);
+  const readDownCard = createDownCards(sources);
+  const board = untilChanged(runtime, createBoard(sources, readDownCard));
+  /** The board has cards only for the first few machines. */
+  const downCardOf = async (name: string): Promise<DownCard | undefined> => {
+    const { attention, down, machines } = await board();
+    const listed = down.find(({ machine }) => machine === name);
+    if (listed || !machines.find(({ id }) => id === name)?.down) return listed;
+    const factsOf = await readShownFacts(sources, { nodes: nodesSeen(ports.cluster) });
+    return readDownCard(factsOf(ports.inventory.machine(name)), attention);
+  };
   return {
     now: () => Math.round(clock.now()),
-    board: untilChanged(runtime, createBoard(sources)),
+    board,
     async machine(name) {
       ports.inventory.machine(name);
       const found: RunSummary[] = [];
@@ -37,6 +50,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       return {
         ...(await machineHistory(name, journals, runtime, ports)),
         gpus,
+        down: await downCardOf(name),
         runs: withUndo(await linesOf(found, operator, traitsOf), await ports.capacity.fleet(), traitsOf),
       };
     },

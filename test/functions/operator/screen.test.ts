@@ -90,3 +90,25 @@ test("the cause of a run that was listed before its journal began is read again"
   await story({ ...summary, subject: "drill.unwritten" });
   expect((await story(summary)).cause.text).toBe("requested by alice");
 });
+
+test("in a mass failure, the board has a few cards, and every other machine has its card on its own page", async () => {
+  const site = await startSite({ machines: alike(6), scale: { idle: "10h" } });
+  const screen = screenOf(site);
+  const databases = ["a", "b", "c", "d"].map((name) => ({ name, owner: `StatefulSet/${name}` }));
+  const replaced = { name: "web", owner: "Deployment/web", evicted: true };
+  for (const machine of site.world.machines().slice(0, 5)) {
+    machine.pods = [{ name: "agent", daemonSet: true }, replaced, ...databases];
+    machine.hang();
+    await site.runtime.incidents.open(machine.name, "it hangs", site.clock.now());
+  }
+  await site.say("hold-requested", { scope: "machine", name: "gpu-1", reason: "new fan" });
+  await site.clock.sleep(minutes);
+  const pods = { names: ["default/a", "default/b", "default/c"], total: 4 };
+  expect((await screen.board()).down).toMatchObject(["gpu-2", "gpu-3", "gpu-4"].map((machine) => ({ machine, pods })));
+  expect((await screen.machine("gpu-5")).down).toMatchObject({ pods });
+  expect((await screen.machine("gpu-6")).down).toBeUndefined();
+
+  site.ports.cluster.podsWithOwners = () => new Promise(() => undefined);
+  await site.clock.sleep(minutes);
+  expect((await screen.board()).down).toHaveLength(3);
+});

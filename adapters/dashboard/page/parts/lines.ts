@@ -1,8 +1,9 @@
 import type { AttentionEntry } from "#events";
 import type { RunLine } from "../../../operator/port.ts";
-import { coldStart, orders, stop } from "../orders.ts";
+import { orders, stop } from "../orders.ts";
 import { route, setQuery, toMachine, toRun } from "../route.ts";
 import { capital, detailOf, span, when } from "../words.ts";
+import { actionButton, nextCommands } from "./advice.ts";
 import { html, type Mark, mark, section, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
 import { troubleshooting } from "./problem-help.ts";
@@ -75,9 +76,9 @@ export function attentionLine(entry: AttentionEntry): Line {
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
   const culprit = actions?.find(({ verb }) => verb.startsWith("functions "))?.target;
   const to = run ? toRun(run) : (toMachines ?? (culprit && `#/functions?${new URLSearchParams({ q: culprit })}`));
-  const revives = actions?.some(({ args, target, verb }) => verb === "revive" && target === machines[0] && !args);
-  const starts = actions?.some(({ verb }) => verb === "cold-start");
-  const button = revives ? orderButton(orders.revive, machines) : starts && orderButton(coldStart, [""]);
+  const buttons = nextCommands(entry.advice)
+    .slice(0, 2)
+    .map((command) => actionButton(command, "btn-soft", machines.length > 1));
   const below = html`${why}${hands && html`<p>Manual step: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,
@@ -85,8 +86,8 @@ export function attentionLine(entry: AttentionEntry): Line {
     is: markOfEntry(entry),
     what,
     to,
-    below: [below, troubleshooting(entry)],
-    action: button || (to && html`<a class="to small" href=${to}>Show</a>`),
+    below: [below, buttons.some(Boolean) && html`<div class="btns">${buttons}</div>`, troubleshooting(entry)],
+    action: to && html`<a class="to small" href=${to}>Show</a>`,
   };
 }
 

@@ -24,12 +24,12 @@ export function openOrder(order: Order, targets: readonly string[] = [""]): void
 export const orderButton = (order: Order, targets: readonly string[], style = "btn-text", label = order.label): View =>
   mayAct.value && html`<button class=${style} disabled=${!isLive.value} onClick=${() => openOrder(order, targets)}>${label}</button>`;
 
-function input({ choices, hint, label, name, required, type }: Field, index: number): View {
-  if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
+function input({ choices, hint, label, name, preset, required, type }: Field, index: number): View {
+  if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} defaultChecked=${preset} />${label}</label>`;
   const options = choices?.map((choice) => html`<option>${choice}</option>`);
   if (options) return html`<label>${label}<select ...${{ name, required }}><option />${options}</select></label>`;
   return html`<label>
-    ${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
+    ${label}<input ...${{ name, required, type }} defaultValue=${preset} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
   </label>`;
 }
 
@@ -55,13 +55,14 @@ const machinesOf = ({ scope }: Order, targets: readonly string[]) =>
     : targets.flatMap((name) => tiles.value.get(name) ?? []);
 
 function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readonly string[]; id: string; asOf: string }): View {
-  const [{ typed, ...values }, setValues] = useState<Values>({});
+  const presets = order.fields.flatMap(({ name, preset }) => (preset ? [[name, preset]] : []));
+  const [{ typed, ...values }, setValues] = useState<Values>(Object.fromEntries(presets));
   const [state, setState] = useState<{ busy?: true; error?: string }>({});
   const many = targets.length > 1;
   const isSeries = many && !order.together;
-  const proof = order.wipes && nameOf(targets);
+  const proof = order.danger && nameOf(targets);
   const fields = [
-    ...(proof ? [{ name: "typed", label: `This wipes disks. Type “${proof}”` }] : []),
+    ...(proof ? [{ name: "typed", label: `${order.danger}. Type “${proof}”` }] : []),
     ...order.fields.filter(({ name }) => !many || name !== "confirm"),
   ];
   const toPlan = order.planned ? targets : [];

@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import type { Tile } from "../../../operator/port.ts";
 import { toMachine } from "../route.ts";
 import { age, joined, watts } from "../words.ts";
-import { gpus, html, lamps, mark, paths, type View } from "./marks.ts";
+import { gpus, gpuText, html, lamps, mark, paths, type View } from "./marks.ts";
 
 /** A larger fleet is shown as a map. */
 export const maxBlocks = 24;
@@ -29,6 +29,7 @@ const placeOf = ({ pool, rack }: Tile) => (rack === undefined ? `pool:${pool}` :
 const block = (tile: Tile) =>
   html`<a key=${tile.id} class="unit is-${tile.state}" href=${toMachine(tile.id)} title=${tile.why ?? tile.model}>
     <b>${tile.id}</b>${lamps(tile.lamps)}${gpus(tile)}
+    ${tile.gpus && html`<span class="quiet" aria-hidden="true">${gpuText(tile.gpus)}</span>`}
     <span class="says">${tile.state !== "ready" && mark(tile.state)}${stateText(tile)}</span><span class="w">${watts(tile.watts)}</span>
   </a>`;
 

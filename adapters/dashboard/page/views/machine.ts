@@ -5,6 +5,7 @@ import { type Order, orders, release } from "../orders.ts";
 import { about, bootLines, versions, way } from "../parts/about.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
 import { diagnosisLines } from "../parts/diagnosis.ts";
+import { downCard } from "../parts/down.ts";
 import { freezeEntry } from "../parts/freeze.ts";
 import { faultyParts, hardware } from "../parts/hardware.ts";
 import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
@@ -31,6 +32,8 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   // The hold that the sentence names is not listed again.
   const hold = !shown && tile.state === "held" && holds.length === 1 ? holds[0] : undefined;
   const problems = board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name));
+  const card = tile.down && (board.down.find(({ machine }) => machine === name) ?? story?.down);
+  const listed = problems.filter(({ id }) => id !== card?.problem);
   const top = hold
     ? say(
         "held",
@@ -38,10 +41,12 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         holdText(hold, tile),
         hold.scope !== "machine" && orderButton(release(hold.scope), [hold.name], ""),
       )
-    : say(tile.state, sentence(tile, board), reasonOf(tile, board, story, why, problems));
+    : say(tile.state, sentence(tile, board), !card && reasonOf(tile, board, story, why, problems));
   return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
-    ${shown ? [sayQuestion(shown), questionBox(shown)] : top}
-    ${problems.length > 0 && html`<div class="problems">${lines("Needs attention", problems.map(attentionLine))}</div>`}
+    ${shown ? sayQuestion(shown) : top}
+    ${card && downCard(card, board, shown?.card.run)}
+    ${shown && questionBox(shown)}
+    ${listed.length > 0 && html`<div class="problems">${lines("Needs attention", listed.map(attentionLine))}</div>`}
     ${fourLamps(tile, list.data, story)}${problem(error ?? list.error)}
     <div class="cols machine">
       <div>
@@ -132,15 +137,17 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDeta
 const isSaidAbove = ({ guard }: { readonly guard: string }): boolean => guard === "hold" || guard === "freeze";
 
 function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undefined, why: Why | undefined): View {
-  const { id, lamps, lost, pool, state } = tile;
+  const { id, lamps, pool, state } = tile;
   const scales = capacity.pools.some(({ name }) => name === pool);
   // The hold of a pool, a rack or a Node does not end with a release of the machine.
   const isHeldAlone = holds.some(({ name, scope }) => scope === "machine" && name === id);
   const ofRunning = [orders.cycle, scales ? orders.sleep : orders.off];
+  const ofPower = state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning;
   const hasLight = !row?.noLight;
   const usual: Order[] = [
-    ...(lost && state !== "work" ? [orders.recover] : []),
-    ...(state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning),
+    // The card of a machine that is down has its next action. Skipping its grace period is never advised, but you may.
+    ...(tile.down ? [] : ofPower),
+    ...(why?.silence ? [orders.recover] : []),
     isHeldAlone || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
     ...(hasLight ? [orders.identify] : []),
     orders.upgrade,

@@ -2,12 +2,13 @@ import { h } from "preact";
 import type { Hold } from "#events";
 import type { Board, QuestionCard, ReadinessState, Tile, Upcoming } from "../../../operator/port.ts";
 import { me } from "../api.ts";
-import { now, people, silentMs, stale } from "../live.ts";
+import { now, people, silentMs, stale, tiles } from "../live.ts";
 import { orders, release } from "../orders.ts";
 import { graph } from "../parts/charts.ts";
+import { downCards } from "../parts/down.ts";
 import { freezeEntry, freezeTexts } from "../parts/freeze.ts";
 import { attentionLine, isDrift, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
-import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
+import { html, lampLegend, type Mark, mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
 import { FleetMap, maxBlocks, rack, stateText } from "../parts/rack.ts";
@@ -19,9 +20,13 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
-/** Whether a machine is down that this problem would hide. */
-const hidesDown = ({ down, severity }: Board["attention"][number], machines: readonly Tile[]): boolean =>
-  !down && severity !== "urgent" && machines.some(({ lost, state }) => lost && state !== "held");
+/** Names the machines that are down, or counts them if there are more than three. */
+function downText(machines: readonly Tile[]): string | undefined {
+  const names = machines.filter(({ down }) => down).map(({ id }) => id);
+  if (names.length > 3) return `${count(names.length, "machine")} are down.`;
+  const last = names.pop();
+  return last && (names.length === 0 ? `${last} is down.` : `${names.join(", ")} and ${last} are down.`);
+}
 
 /** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
 function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
@@ -34,9 +39,8 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
   const entry = due.find((one) => !isDrift(one));
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
-    ["lost", entry && hidesDown(entry, machines) && are(({ lost, state }) => lost && state !== "held", "is down", "are down")],
+    ["lost", downText(machines)],
     [entry ? markOfEntry(entry) : "fault", entry?.what],
-    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "is down", "are down")],
     ["ask", questions.length > 0 && `${count(questions.length, "request is", "requests are")} waiting for approval.`],
     ["fault", troubles.store && "Lightsout cannot act without its store."],
     ["unknown", troubles.cluster && "Lightsout cannot reach the cluster."],
@@ -82,7 +86,7 @@ function fleetSummary({ common, machines }: Board): string {
 function sayProblems(board: Board, due: Board["attention"]): View {
   const unprotected = unprotectedText(board.machines);
   const first = due.find((entry) => !isDrift(entry)) ?? (unprotected ? undefined : due[0]);
-  if (!first || isOld() || hidesDown(first, board.machines)) return undefined;
+  if (!first || isOld() || board.down.length > 0) return undefined;
   const isOneMachine = due.every(({ machines }) => machines.length === 1 && machines[0] === first.machines[0]);
   const subject = isOneMachine ? `${first.machines[0]} needs` : count(due.length, "problem needs", "problems need");
   return say(markOfEntry(first), `${subject} attention.`, `${unprotected ?? ""} ${fleetSummary(board)} ${otherViewers()}`);
@@ -92,7 +96,7 @@ function sayProblems(board: Board, due: Board["attention"]): View {
 export function sayState(board: Board, more = "", buttons?: View): View {
   const [is, sentence] = headline(board);
   const frozen = is === "freeze" && freezeTexts(board);
-  const unprotected = is === "look" || isOld() ? undefined : unprotectedText(board.machines);
+  const unprotected = is === "look" || is === "lost" || isOld() ? undefined : unprotectedText(board.machines);
   return frozen ? say(is, ...frozen) : say(is, sentence, `${unprotected ?? ""} ${fleetSummary(board)} ${more}`, buttons);
 }
 
@@ -105,39 +109,39 @@ const maxLines = 8;
 
 /** The first view: whether anything needs a person, what comes, and what was done. */
 export function Now({ board }: { board: Board }): View {
-  const { attention, holds, machines, next, questions, runs } = board;
+  const { attention, down, holds, machines, next, questions, runs } = board;
   const shown = useQuestion(questions);
   const { news = [], due = [] } = Object.groupBy(
     attention.filter(({ id }) => id !== freezeEntry),
     ({ severity }) => (severity === "news" ? "news" : "due"),
   );
   if (machines.length === 0 && !shown && due.length === 0) return noMachines;
-  const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
+  // A card takes the place of its machine's problem and run in the lists.
+  const onCards = new Set(down.flatMap(({ machine, problem }) => [problem, tiles.value.get(machine)?.run]));
+  const problems = due.filter(({ id }) => !onCards.has(id)).toSorted((a, b) => Number(isDrift(a)) - Number(isDrift(b)));
+  const needs = [...(shown?.others ?? []).filter(({ run }) => !onCards.has(run)).map(questionLine), ...problems.map(attentionLine)];
+  // An approval request is the headline unless that would hide a machine that is down.
+  const leading = down.every(({ machine }) => machine === shown?.card.machine) ? shown : undefined;
   const [is] = headline(board);
-  const isCalm = is === "check" || is === "work" || (shown && is !== "unknown");
+  const isCalm = is === "check" || is === "work" || (leading && is !== "unknown");
   const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs attention.` : "";
-  const other = shown ? "other " : "";
+  const other = shown || down.length > 0 ? "other " : "";
   const more = `${needs.length === 0 ? nothing : `${count(needs.length, `${other}item needs`, `${other}items need`)} attention.`} ${otherViewers()}`;
-  const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
+  const working = runs.filter(({ id, open, status }) => open && !onCards.has(id) && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
   const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
-  const named = new Set(due.flatMap((entry) => entry.machines));
+  const named = new Set([...due.flatMap((entry) => entry.machines), ...down.map(({ machine }) => machine)]);
   const faulty = machines.filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id));
-  const drifted = [
-    ...Map.groupBy(
-      machines.filter(({ versions }) => versions.drift),
-      ({ versions }) => versions.drift,
-    ).values(),
-  ];
   // A problem's cause is given once, in its entry. The headline and the machine's past runs do not repeat it.
   const pastLine = (run: Board["runs"][number]): Line => ({ ...runLine(run), ...(named.has(run.key) && { below: undefined }) });
-  return html`${shown ? sayQuestion(shown, more) : sayProblems(board, due) || sayState(board, more)}
+  return html`${leading ? sayQuestion(leading, more) : sayProblems(board, due) || sayState(board, more)}
     <div class="cols">
       <div>
-        ${shown && questionBox(shown)}
+        ${downCards(board, leading?.card.run)}
+        ${shown && html`<div class=${leading ? "" : "ask-below"}>${!leading && askText(shown.card)}${questionBox(shown)}</div>`}
         ${lines("Needs attention", needs)}
         ${firstLines("Faults", faulty, faultLine, "#/machines")}
-        ${firstLines("Version drift", drifted, driftLine, "#/machines?q=declared")}
+        ${firstLines("Version drift", unreportedDrift(board), driftLine, "#/machines?q=declared")}
         ${firstLines("In progress", working, runLine, "#/runs")}
         ${lines("Upcoming", next.map(nextLine))}
         ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
@@ -163,6 +167,8 @@ function fleet(machines: readonly Tile[]): View {
   return machines.length > maxBlocks ? section(title, h(FleetMap, { machines })) : section(title, rack(machines), lampLegend);
 }
 
+const askText = ({ ask }: QuestionCard): View => html`<h2>Needs approval</h2><p class="marked">${mark("ask")}${ask}</p>`;
+
 const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });
 
 const faultLine = (tile: Tile): Line => ({
@@ -173,6 +179,13 @@ const faultLine = (tile: Tile): Line => ({
   below: tile.why,
   to: toMachine(tile.id),
 });
+
+/** The machines whose version drift no problem lists yet, grouped by their drift. */
+function unreportedDrift({ attention, machines }: Board): Tile[][] {
+  const reported = new Set(attention.flatMap((entry) => (/^drift\/(talos|kubernetes)/.test(entry.id) ? entry.machines : [])));
+  const drifted = machines.filter(({ id, versions }) => versions.drift && !reported.has(id));
+  return [...Map.groupBy(drifted, ({ versions }) => versions.drift).values()];
+}
 
 /** The machines that differ from what is declared in the same way. */
 function driftLine(alike: readonly Tile[]): Line {

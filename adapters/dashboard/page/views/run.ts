@@ -58,10 +58,11 @@ function crumb({ function: name, id, key, parent, startedAt }: RunDetails): View
 
 function status(run: RunDetails): string {
   const { key, nextWake = 0, open, startedAt, updatedAt } = run;
-  const looks = run.status === "waiting" && nextWake > now.value && `Next check within ${span(nextWake - now.value)}`;
+  const left = run.status === "waiting" && nextWake > now.value && span(nextWake - now.value);
+  const wait = left && (run.isBlocked ? `Next check within ${left}` : `This wait ends in ${left} at the latest`);
   if (open && run.rollout?.rows.some(({ run, state }) => run && state !== "done")) return "";
   const detail = detailOf(run).replace(/\.$/, "");
-  const end = open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`;
+  const end = open ? wait : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`;
   return `${joined([detail.startsWith(key) ? detail : capital(detail), end], ". ")}.`;
 }
 
