@@ -107,6 +107,16 @@ export function lastStart(entries: readonly Entry[]): Intended | undefined {
   return act && !switchesOff(act.verb) ? act : undefined;
 }
 
+/** Whether the entry records that a run has removed its cordon. */
+export const isUncordon = (entry: Entry): boolean => entry.is === "cleared" && entry.kind === "cordon";
+
+/** When the run had its machine back in service after it last started it; `undefined` if it has not started it, or not brought it back. */
+export function bootEndedAt(entries: readonly Entry[]): number | undefined {
+  const start = lastStart(entries);
+  const since = start ? entries.slice(entries.indexOf(start)) : [];
+  return since.find((entry) => isUncordon(entry) || (entry.is === "finished" && entry.status === "ok"))?.at;
+}
+
 /**
  * Returns the run's last power act if that forbids `verb`: it used another interface, and its outcome is unknown. The device may still carry
  * it out, so other interfaces may only switch the machine off. A second "off" does no harm, but an "on" or a restart could cycle the

@@ -1,10 +1,8 @@
-// Returns a machine to service if a site's function is cancelled after the cordon, or if its restart is no longer needed by then.
+// Returns a machine to service if its run is cancelled after the cordon, or if its restart is no longer needed by then.
 
-import { functionsIn } from "../../bus/chain.ts";
 import type { ActIntent } from "../../runs/function.ts";
 import { type Entry, RunLostError } from "../../runs/journal.ts";
-import { inheritedMarks } from "../../runs/journal-queries.ts";
-import { isAdded } from "../../runs/restarts.ts";
+import { inheritedMarks, isUncordon } from "../../runs/journal-queries.ts";
 import { explain } from "../../util/errors.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
@@ -60,8 +58,8 @@ export function recordedEnd(entries: readonly Entry[]): Finish | undefined {
 
 /** Removes the cordon of a run that was called off, if the run has changed nothing else. Returns the end to record. */
 export async function backInService(context: RunContext, end: Finish): Promise<Finish> {
-  const { entries } = context.journal;
-  if (!isCalledOff(context, end) || ownMarks(entries).length === 0 || !isUndoable(entries)) return end;
+  const entries = sinceLastUncordon(context.journal.entries);
+  if (!isCalledOff(context.journal.entries, end) || ownMarks(entries).length === 0 || !isUndoable(entries)) return end;
   // An inherited cordon stays, because the earlier run left it for a different reason.
   const mayUncordon = !inheritedMarks(entries).includes("cordon") && !(await isLeftAlone(context));
   if (mayUncordon && (await uncordon(context, end))) return end;
@@ -69,12 +67,16 @@ export async function backInService(context: RunContext, end: Finish): Promise<F
   return { kind: "finish", status: "cancelled", reason: end.reason };
 }
 
-function isCalledOff({ event, journal, runtime, spec }: RunContext, end: Finish): boolean {
+/** Work that ended with an uncordon is complete, such as the wake before an upgrade, so it is no reason to keep a later cordon. */
+const sinceLastUncordon = (entries: readonly Entry[]): readonly Entry[] => entries.slice(entries.findLastIndex(isUncordon) + 1);
+
+function isCalledOff(entries: readonly Entry[], end: Finish): boolean {
   if (end.isCalledOff) return true;
   // An operator who abandons a parked run is told that the machine stays as it is, so the cordon stays too.
-  if (end.status !== "cancelled" || journal.entries.some((entry) => entry.is === "word" && entry.word === "abandon")) return false;
-  const causes = [...functionsIn(event), spec.id];
-  return runtime.specs.some((one) => isAdded(one) && causes.includes(one.id));
+  const isAbandoned = entries.some((entry) => entry.is === "word" && entry.word === "abandon");
+  // A journal from a backup may lack the run's later changes.
+  const isRestored = entries.some((entry) => entry.is === "interrupted" && entry.cause === "restored");
+  return end.status === "cancelled" && !isAbandoned && !isRestored;
 }
 
 /** Removes the cordon, and returns whether that succeeded. Gives up after a few minutes, because the run holds its machine meanwhile. */

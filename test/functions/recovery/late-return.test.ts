@@ -203,8 +203,11 @@ test("a cordon that a recovery has only inherited stays", async () => {
   box.pods = [{ name: "db-0", owner: "StatefulSet/db", blockedBy: "db" }];
   const run = await rig.say("power-cycle", { machine });
   await rig.until("it is cordoned", () => box.did.cordon);
+  // During a freeze, a cancelled run leaves its cordon.
+  rig.stopFile = "STOP";
   await rig.say("run-cancel-requested", { run });
   await rig.ended(run);
+  rig.stopFile = undefined;
   box.isolate();
   await rig.until("it is quarantined", reason);
   await plugIn();

@@ -89,7 +89,7 @@ test("a sleep that is cancelled after the shutdown is completed, and the machine
   expect([site.world.workloads.running("train"), await site.runtime.incidents.all()]).toEqual([[machine], []]);
 });
 
-test("a sleep that is cancelled before the shutdown has its cordon reported, and a wake removes it", async () => {
+test("a sleep that is cancelled before the shutdown returns the machine to service", async () => {
   const site = await startSite({ machines: alike(1) });
   const box = site.world.machine(machine);
   box.volumes = ["pvc-1"];
@@ -99,6 +99,5 @@ test("a sleep that is cancelled before the shutdown has its cordon reported, and
   expect(await site.ended(run)).toBe("cancelled");
   box.volumes = [];
   await site.clock.sleep(20 * minutes);
-  expect([site.on(), await site.attention()]).toEqual([[machine], ["gpu-1 is still cordoned"]]);
-  expect([await site.ended(await site.say("wake-requested", { machine })), box.node.unschedulable]).toEqual(["ok", false]);
+  expect([site.on(), await site.attention(), box.node.unschedulable]).toEqual([[machine], [], false]);
 });

@@ -190,3 +190,13 @@ test("a machine does not sleep while somebody's installed system waits for its b
   expect([await site.ended(run), await lastOf(site, run)]).toEqual(["refused", expect.stringContaining("an upgrade is pending")]);
   expect([box.power(), box.node.unschedulable]).toEqual(["on", false]);
 });
+
+test("an upgrade that has woken its machine removes its cordon if it is cancelled during the drain", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const { did, node } = site.world.machine(machine);
+  site.world.api.drainMs = 5 * minutes;
+  const run = await site.say("upgrade-requested", { machine, version });
+  await site.until("it drains", () => did.drain === 1);
+  await site.say("run-cancel-requested", { run });
+  expect([await site.ended(run), node.unschedulable, did.upgrade]).toEqual(["cancelled", false, 0]);
+});

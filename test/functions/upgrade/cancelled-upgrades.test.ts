@@ -3,6 +3,7 @@ import rebuild from "#functions/install/rebuild.ts";
 import powerOff from "#functions/power/power-off.ts";
 import rollout from "#functions/upgrade/rollout.ts";
 import upgrade from "#functions/upgrade/upgrade.ts";
+import { inService } from "../clusters.ts";
 import { question } from "../reload.ts";
 import { startRig } from "../rig.ts";
 
@@ -36,8 +37,27 @@ test("a rollout that is cancelled while its upgrade asks leaves no question behi
   await rig.clock.sleep(600_000);
   const [child] = await rig.runsOf("gpu-01");
   expect(child?.status).toBe("finished");
-  // What the ended run has left is on the list, with the command that takes it back.
-  expect((await rig.runtime.ledger.of("gpu-01")).left?.obligations).toMatchObject([{ kind: "cordon", undo: "kubectl uncordon gpu-01" }]);
+  await inService(rig, "gpu-01");
+});
+
+test.each([
+  ["upgrade-requested", { version: to }],
+  ["rebuild-requested", {}],
+  ["power-off-requested", {}],
+])("%s: a cancellation during the drain removes the run's cordon, but not an operator's", async (type, data) => {
+  for (const wasCordoned of [false, true]) {
+    const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
+    const box = rig.world.machine("gpu-02");
+    box.pods = [{ name: "db-0", blockedBy: "db" }];
+    box.node.unschedulable = wasCordoned;
+    const run = await rig.say(type, { machine: "gpu-02", ...data });
+    if (type === "rebuild-requested") await rig.answer(run, true);
+    await rig.until("it drains", () => box.did.drain === 1);
+    await rig.say("run-cancel-requested", { run });
+    expect([await rig.ended(run), box.node.unschedulable]).toEqual(["cancelled", wasCordoned]);
+    expect((await rig.runtime.ledger.of("gpu-02")).left).toBeUndefined();
+    await rig.stop();
+  }
 });
 
 test.each([
