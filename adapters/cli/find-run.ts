@@ -56,7 +56,7 @@ export async function findQuestion(shell: Shell, given: string): Promise<Questio
   const [first] = found;
   if (!first) {
     const message = isMachine
-      ? `${given} has no pending approval`
+      ? `${given} has no pending approval${questions.length > 0 ? " of its own" : ""}`
       : `No run whose id starts with "${given}" has a pending approval, and no machine has that name`;
     throw new Failure("failed", message, { hint: "`lightsout questions` lists the pending approvals" });
   }
@@ -105,7 +105,12 @@ async function findRunsOf(shell: Shell, machine: string, orLatest: boolean): Pro
     if (isOneFunction && unfinished.length < maxListed) return [first, ...others];
     throw ambiguous(`${machine} has several unfinished runs`, [first, ...others]);
   }
-  const asking = orLatest && unfinished.length === 0 && (await readQuestions(shell)).find(({ machines }) => machines?.includes(machine));
+  const questions = unfinished.length === 0 ? await readQuestions(shell) : [];
+  // A command that changes a run must not reach other machines through one machine's name.
+  const [asking, ...alsoAsking] = questions.filter(
+    ({ machines = [] }) => machines.includes(machine) && (orLatest || machines.length === 1),
+  );
+  if (asking && alsoAsking.length > 0 && !orLatest) throw ambiguous(`${machine} has several unfinished runs`, [asking, ...alsoAsking]);
   if (asking) return [await findRun(shell, asking.run)];
   const found = first ?? (orLatest ? runs[0] : undefined);
   if (found) return [found];

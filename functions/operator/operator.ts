@@ -13,6 +13,7 @@ import {
   type FunctionSpec,
   finishedRunNames,
   type Guard,
+  isObject,
   LightsoutError,
   machineIdentified,
   onClock,
@@ -36,7 +37,6 @@ import type { ConsoleOf } from "../monitoring/crashes/console-sharing.ts";
 import { clearOutages, readReport } from "../monitoring/outages/report.ts";
 import { createBaselines } from "../repair/controllers/baseline/baselines.ts";
 import type { Ports } from "../shared/define/define.ts";
-import type { QuorumPlan } from "../shared/rules/quorum-loss.ts";
 import type { StormLimits } from "../shared/rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
@@ -240,11 +240,11 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
   const { run, function: functionId, key } = summary;
   const { step, nonce, digest, ask, plan, from, except, until, title }: Titled<typeof asked> = asked;
   const question = { run, function: functionId, machine: key, step, nonce, digest, ask, plan, from, until: new Date(until).toISOString() };
-  const machines = builtinTypeOf(summary.event) === quorumLost.type && (plan as Partial<QuorumPlan> | undefined)?.machines;
+  const machines = namedMachines(journal, plan);
   // An approval request from an older version does not say whether it wipes a disk, so assume that it does.
   return {
     ...question,
-    ...(Array.isArray(machines) && { machines }),
+    ...(machines && { machines }),
     ...(title && { title }),
     ...(except !== undefined && { except }),
     ...(asked.wipes !== false && { wipes: true as const }),
@@ -269,3 +269,11 @@ const identifyOver =
       { id: randomUUID(), source: `lightsout/${site}/http`, actor: by, ingress },
     );
   };
+
+/** The machines that a request names. A rollout for a pool or a site names none, so that one machine's name cannot approve it. */
+function namedMachines([started]: readonly Entry[], plan: unknown): readonly string[] | undefined {
+  if (started?.is !== "started") return undefined;
+  const request = builtinTypeOf(started.event) === quorumLost.type ? plan : started.event.data;
+  const machines: unknown = isObject(request) && Reflect.get(request, "machines");
+  return Array.isArray(machines) && machines.every((name) => typeof name === "string") ? machines : undefined;
+}

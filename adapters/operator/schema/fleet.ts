@@ -28,7 +28,7 @@ export const question = named(
       machines: z
         .array(z.string())
         .exactOptional()
-        .describe("the control planes that one approval recovers while the Kubernetes API is down"),
+        .describe("the machines that the request names, or the control planes that one approval recovers while the Kubernetes API is down"),
       step: z.string(),
       title: titled.title,
       nonce: z.string(),

@@ -52,3 +52,13 @@ test.each([1, 2])("cancel takes a machine on which %i runs of one function wait 
   expect((await run("cancel", "r740-01")).exit).toBe(0);
   expect(operator.accepted.map(({ data }) => data.run).toSorted()).toEqual(parents);
 });
+
+test.each(commands)("%s finds a rollout that names the machine, but none with other machines is cancelled", async (...words) => {
+  for (const machines of [["r740-01"], ["r740-01", "cp-01"]]) {
+    const { operator, run } = await createRig();
+    operator.begin("named", { key: "cluster", status: "asking" });
+    operator.ask({ run: "named", machine: "cluster", machines });
+    const isRefused = words[0] === "cancel" && machines.length > 1;
+    expect(await run(...words, "r740-01")).toMatchObject(isRefused ? { exit: 1 } : { exit: 0, out: expect.stringContaining("named") });
+  }
+});
