@@ -25,10 +25,12 @@ import {
   type RunSummary,
   readJournal,
   runFinished,
+  wakeRequested,
 } from "#events";
 import { readCrashSummaries } from "../monitoring/crashes/records.ts";
 import { evictionOf } from "../recovery/controllers/eviction/why.ts";
 import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
+import { whyAwake } from "../scaling/planner/why-awake.ts";
 import { statusOf } from "../shared/fleet/status.ts";
 import { readVersions } from "../shared/probes/machine-versions.ts";
 import { apiOutageRecord, type MemberState } from "../shared/records/control-plane.ts";
@@ -115,7 +117,9 @@ export async function explainMachine(
   };
   const notable = lastNotable(runs);
   const recovery = incident && notable && recoverySummary((await readJournal(runtime.store, notable.summary.subject)).entries, incident);
-  const answer = answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery);
+  const awake = await whyAwake(name, runtime.clock.now(), options.ports);
+  const answer =
+    answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery, awake);
   const advice = found.attention[0]?.advice;
   return { ...found, answer, ...(advice && { advice }) };
 }
@@ -237,15 +241,26 @@ const isNotable = ({ act, summary }: Why["runs"][number]): boolean =>
 
 const lastNotable = (runs: Why["runs"]): Why["runs"][number] | undefined => runs.find(isNotable) ?? runs[0];
 
-function lastNews({ incident, left, machine, now, runs, trust }: WhyFacts, recovery: string | undefined): string {
+function lastNews(
+  { incident, left, machine, now, runs, trust }: WhyFacts,
+  recovery: string | undefined,
+  awake: string | undefined,
+): string {
   const [latest] = runs;
   if (left.length > 0) return `An earlier run left cleanup pending: ${left.join("; ")}`;
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
   // A run that ended before the machine stopped responding says nothing about this incident.
   if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
     return `It has not responded for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
-  if (recovery !== undefined) return recovery;
   const notable = lastNotable(runs);
+  const news = recovery ?? resultOf(notable, machine);
+  if (awake === undefined || incident?.state === "open") return news;
+  // The result of a wake names the pods of that time, which may have ended since.
+  const wasWoken = notable?.summary.outcome?.status === "ok" && builtinTypeOf(notable.summary.event) === wakeRequested.type;
+  return !notable || wasWoken ? awake : `${news}. ${awake}`;
+}
+
+function resultOf(notable: Why["runs"][number] | undefined, machine: string): string {
   if (!notable) return `Lightsout has no recorded activity for ${machine}`;
   const { cause, says } = notable;
   // The result of a repair already names the diagnosis that started it, so the cause is not repeated.

@@ -85,8 +85,9 @@ const isEmpty = ({ node }: Member) => node?.pods.length === 0;
 function whatItRuns({ learned, node, scale }: Member): string {
   const pods = node?.pods ?? [];
   const unmovable = scale?.drain ? pods.filter((pod) => pod.unmovable) : [];
+  const remedy = !scale?.drain && pods.every((pod) => !pod.unmovable) ? ". To move such pods to other machines, set scale.drain" : "";
   const texts = (unmovable.length > 0 ? unmovable : pods).map(
-    (pod) => `it runs ${pod.name}${unmovable.length > 0 ? `, which cannot move: ${pod.unmovable}` : ""}`,
+    (pod) => `it runs ${pod.name}${unmovable.length > 0 ? `, which cannot move: ${pod.unmovable}` : remedy}`,
   );
   return texts.find((text) => text === learned.stays) ?? texts[0] ?? "it runs pods";
 }

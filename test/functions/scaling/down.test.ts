@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { lastOf, shows } from "../rig.ts";
+import { operatorOf } from "./operator.ts";
 import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
 
 test("a machine sleeps after ten idle minutes, or after three boots if that is longer", async () => {
@@ -220,7 +221,7 @@ test("a machine's own pod keeps it awake only if its budget refuses, and the pod
   expect([one, two, three].map((box) => box.power())).toEqual(["off", "on", "on"]);
   expect(two.node.unschedulable).toBe(false);
   expect(await staysOf(site, "gpu-2")).toContain("instance-manager-1: the PodDisruptionBudget longhorn-system/im-1 protects");
-  expect(await staysOf(site, "gpu-3")).toBe("it runs default/web-1");
+  expect(await staysOf(site, "gpu-3")).toBe("it runs default/web-1. To move such pods to other machines, set scale.drain");
 });
 
 test("the Node of a sleeper is kept if the storage would forget a setting with it", async () => {
@@ -230,4 +231,20 @@ test("the Node of a sleeper is kept if the storage would forget a setting with i
   const boxes = ["gpu-1", "gpu-2"].map(site.world.machine);
   expect(boxes.map((box) => `${box.power()} ${box.node.exists}`)).toEqual(["off true", "off false"]);
   expect((await site.worker.runs.since(0, "gpu-1")).map(({ reason }) => reason)).toEqual([expect.stringContaining("its Node is kept")]);
+});
+
+test("why names the pod that keeps a machine awake now, and not the job that woke it", async () => {
+  const site = await startSite({ machines: alike(1) });
+  const box = site.world.machine("gpu-1");
+  const why = async () => (await operatorOf(site).why("gpu-1")).answer;
+  await site.until("it sleeps", () => !box.node.exists);
+  site.world.workloads.set("job", { replicas: 1, gpus: 1 });
+  await site.pass(5);
+  box.pods.push({ name: "coredns-1", namespace: "kube-system", owner: "Deployment/coredns" });
+  site.world.workloads.set("job", { replicas: 0 });
+  await site.pass(15);
+  expect(await why()).toBe("It stays awake: it runs kube-system/coredns-1. To move such pods to other machines, set scale.drain");
+  box.pods = [];
+  await site.pass(2);
+  expect(await why()).toMatch(/^It is not needed, and goes to sleep in /);
 });
