@@ -261,6 +261,7 @@ export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
 export { backstop, withBackstop } from "./runtime/run/limits.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
+export { isAutomaticRestart } from "./runtime/run/reason.ts";
 export { overdueId } from "./runtime/run/restart.ts";
 export { StalledError } from "./runtime/run/stall.ts";
 export { isOutage, noDeadline } from "./runtime/run/waits.ts";
@@ -288,6 +289,7 @@ export {
   endShed,
   failedRevival,
   isAsleep,
+  isLeftHalfInstalled,
   isStandingOrder,
   oldEtcdText,
   replaceDesired,

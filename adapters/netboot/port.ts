@@ -171,6 +171,13 @@ export interface Refused {
   readonly at: number;
 }
 
+/** Describes the last refused request, unless the boot has made progress since. */
+export function lastRefusal({ evidence, machine, refused }: Arm): string | undefined {
+  const last = refused.at(-1);
+  if (!last || last.at < (evidence.at(-1)?.at ?? 0)) return undefined;
+  return `${last.address} asked to boot as ${machine} and was refused: ${last.why}`;
+}
+
 /**
  * An arm with the token in its script. The token gives access to the kernel and initramfs, and proves that the client received the script.
  */

@@ -5,6 +5,7 @@ import {
   createPause,
   explain,
   forEachConcurrently,
+  harmless,
   LightsoutError,
   nodeLost,
   type RuntimeContext,
@@ -13,9 +14,10 @@ import {
 import { shown } from "../values.ts";
 import { ignored, type SendHint } from "./hints.ts";
 import { isMatch, labelOf, type MachineLabels } from "./labels.ts";
+import { findFutileRestart, type Persisting, persistingAlerts } from "./persisting.ts";
 import type { Alert, AlertGroup, Handled, Labels, Match } from "./port.ts";
 import { createDataOf, type Rule } from "./rules.ts";
-import { noteUnusable } from "./unusable.ts";
+import { unusableAlerts } from "./unusable.ts";
 
 /** How many alerts of a group are handled at the same time. */
 const atOnce = 32;
@@ -23,7 +25,12 @@ const atOnce = 32;
 /** Whether sending the alert again would fail in the same way. */
 const isRefusal = (error: unknown) => error instanceof LightsoutError && /^LO_(EVENT_|UNKNOWN_MACHINE|STORE_TOO_BIG)/.test(error.code);
 
+const nameOf = (labels: Labels): string => harmless(shown(labelOf(labels, "alertname")));
+
 const fingerprintOf = (labels: Labels) => stableId(canonical(labels));
+
+/** What became of an alert, and whether it has outlived its restart. */
+type Received = Handled & { readonly persists?: Persisting };
 
 /**
  * Implements `Triggers.alerts`. The first rule that matches an alert makes its event. The event's id follows from the alert's labels and
@@ -37,7 +44,7 @@ export function createAlertReceiver(
     machines,
     runtime,
     send,
-  }: { machines: MachineLabels; runtime: Pick<RuntimeContext, "bus" | "clock" | "specs" | "store">; send: SendHint },
+  }: { machines: MachineLabels; runtime: Pick<RuntimeContext, "bus" | "clock" | "site" | "specs" | "store">; send: SendHint },
 ): (group: AlertGroup) => Promise<readonly Handled[]> {
   const rules = Object.entries(config.alerts).map(([name, rule]) => {
     const event = runtime.bus.known.get(rule.event);
@@ -47,7 +54,7 @@ export function createAlertReceiver(
   });
 
   /** @param lost the machines that other alerts of the group have reported as lost */
-  const handle = async ({ labels, startsAt, status }: Alert, lost: Set<unknown>): Promise<Handled> => {
+  const handle = async ({ labels, startsAt, status }: Alert, lost: Set<unknown>): Promise<Received> => {
     const isOurs = isMatch(config.match, labels);
     const rule = isOurs ? rules.find(({ match }) => isMatch(match, labels)) : undefined;
     const since = Date.parse(startsAt);
@@ -65,26 +72,34 @@ export function createAlertReceiver(
       lost.add(data.machine);
     }
     // Without a readable start, the alert dates from its arrival.
-    return send({ type: rule.type, data, since: Number.isNaN(since) ? runtime.clock.now() : since, source, id });
+    const handled = await send({ type: rule.type, data, since: Number.isNaN(since) ? runtime.clock.now() : since, source, id });
+    const { machine } = data;
+    if (handled.result !== "repeated" || typeof machine !== "string") return handled;
+    const run = await findFutileRestart(runtime, machine, handled.runs ?? []);
+    return run === undefined ? handled : { ...handled, persists: { machine, alert: nameOf(labels), run } };
   };
 
   return async ({ alerts, truncatedAlerts = 0 }) => {
     const results: Handled[] = [];
     const problems = new Map<string, string | undefined>();
     if (truncatedAlerts > 0) problems.set("truncated", "The sender truncates its list of alerts: set its max_alerts to 0");
+    const persisting = new Map<string, Persisting | undefined>();
     const lost = new Set();
     const pause = createPause();
     await forEachConcurrently([...alerts.entries()], atOnce, async ([index, alert]) => {
       await pause();
-      const handled = await handle(alert, lost).catch((error: unknown): Handled => {
+      const { persists, ...handled } = await handle(alert, lost).catch((error: unknown): Received => {
         if (!isRefusal(error)) throw error;
         return { result: "unusable", why: explain(error) };
       });
       results[index] = handled;
-      const problem = handled.result === "unusable" ? `${shown(labelOf(alert.labels, "alertname"))}: ${handled.why}` : undefined;
-      problems.set(fingerprintOf(alert.labels), problem);
+      const problem = handled.result === "unusable" ? harmless(`${nameOf(alert.labels)}: ${handled.why}`).slice(0, 300) : undefined;
+      const fingerprint = fingerprintOf(alert.labels);
+      problems.set(fingerprint, problem);
+      persisting.set(fingerprint, persists);
     });
-    await noteUnusable(runtime, problems);
+    await unusableAlerts.note(runtime, problems);
+    await persistingAlerts.note(runtime, persisting);
     return results;
   };
 }

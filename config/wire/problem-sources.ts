@@ -1,7 +1,8 @@
 import { finderOf } from "#adapters/inventory/mod.ts";
 import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
+import { findPersisting } from "#adapters/triggers/persisting.ts";
 import type { ProblemSource } from "#events";
-import { findMissingCluster } from "#functions/install/controllers/problems.ts";
+import { findMissingCluster, findRefusedBoots } from "#functions/install/controllers/problems.ts";
 import { findUncordoned, rejectedChanges } from "#functions/monitoring/cordons/problems.ts";
 import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
 import { findFailedTaint } from "#functions/recovery/controllers/failed-taint.ts";
@@ -41,6 +42,8 @@ export function polledSources(config: Config, options: WatcherOptions): Record<s
     "cluster-unstable": async () => findUnstableApi(runtime),
     workers: () => differentMachines(runtime.store),
     "no-cluster": () => findMissingCluster(runtime, ports),
+    "boot-refused": () => findRefusedBoots(runtime, ports),
+    "alert-persists": () => findPersisting(runtime, ports.inventory),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of a UPS that was removed from the configuration.

@@ -12,7 +12,7 @@ export type Verb =
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "restart-bmc" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"
-  | "bootstrap" | "cold-start" | "install"
+  | "bootstrap" | "cold-start" | "install" | "arms" | "disarm"
   | "console" | "report" | "report clear" | "help problem"
   | "status" | "trust" | "unfreeze" | "upgrade" | "wake" | "why" | "why pod";
 

@@ -167,6 +167,8 @@ const kinds = {
   "eviction-permissions": {},
   "foreign-cordon": {},
   uncordoned: {},
+  "boot-refused": {},
+  "alert-persists": {},
 
   // The control plane
   etcd: { covers: "etcd", explains: ["quorum"] },

@@ -149,6 +149,8 @@ export interface ActIntent {
   readonly first: boolean;
   /** The run has cut the machine's power, or may have. */
   readonly hasCut?: boolean;
+  /** This run or an earlier one may have wiped the machine, and no system has been installed since. */
+  readonly isHalfInstalled?: boolean;
   /** How many restarts of the machine the run has completed. Default 0. */
   readonly restarts?: number;
   /**

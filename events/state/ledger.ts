@@ -78,6 +78,10 @@ export interface Ledger {
 export const oldEtcdText = ({ snapshot }: NonNullable<LedgerEntry["oldEtcd"]>): string =>
   `it was off during the restore of ${snapshot}, and its etcd data could start a second cluster`;
 
+/** Whether a run has ended after it may have wiped the machine, and before it had installed a system. */
+export const isLeftHalfInstalled = ({ left }: LedgerEntry): boolean =>
+  left?.obligations.some(({ kind }) => kind === "half-installed") ?? false;
+
 /** The last revival, if the BMC has not answered since. A BMC that answers again is asked for its identity, which sets `bmc.at`. */
 export const failedRevival = (entry: LedgerEntry | undefined, seen: PowerSeen | undefined): LedgerEntry["revival"] =>
   entry?.revival && entry.revival.at > (seen?.bmc?.at ?? "") ? entry.revival : undefined;

@@ -1,10 +1,18 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, LedgerEntry, Settings } from "#events";
-import { personText } from "#events";
-import { disrupts, liftsTaint, worksWithoutCluster } from "../shared/rules/acts.ts";
+import { isLeftHalfInstalled, personText, restartsMachine } from "#events";
+import {
+  byOperator,
+  disrupts,
+  isOrderedRecovery,
+  liftsTaint,
+  preparesStop,
+  stopsOrRestarts,
+  worksWithoutCluster,
+} from "../shared/rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../shared/rules/holds.ts";
-import { type Answer, allow, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
+import { type Answer, allow, type BuiltinGuard, held, refuse, wait } from "../shared/rules/verdict.ts";
 
 /**
  * All actions wait during a freeze, whether it is set in the store or by the local STOP file. The file is read first, so it works even
@@ -61,8 +69,28 @@ export function holdGuard(options: {
   };
 }
 
-/** Refuses actions on a quarantined machine, and runs that contradict the machine's desired power state. */
+/** Whether the action begins a restart that no operator has requested, and that installs no system. */
+function beginsAutomaticRestart(intent: ActIntent): boolean {
+  if (!restartsMachine(intent.function) || intent.function.acts.includes("configure")) return false;
+  if (byOperator(intent) !== undefined || isOrderedRecovery(intent) || intent.hasCut) return false;
+  return stopsOrRestarts(intent.verb) || preparesStop(intent);
+}
+
+/**
+ * Refuses actions on a quarantined machine, automatic restarts of a half-installed machine, and runs that contradict the machine's desired
+ * power state.
+ */
 export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): BuiltinGuard {
-  const check = async (intent: ActIntent): Promise<Answer> => judgeLedger(await of(intent.machine), intent);
+  const check = async (intent: ActIntent): Promise<Answer> => {
+    const entry = await of(intent.machine);
+    const answer = judgeLedger(entry, intent);
+    // A run takes the marks out of the ledger when it claims its machine. A plan does not.
+    const isHalfInstalled = intent.isHalfInstalled ?? isLeftHalfInstalled(entry);
+    if (answer.says !== "allow" || !isHalfInstalled || !beginsAutomaticRestart(intent)) return answer;
+    return refuse(
+      `it is half installed, and may have no system to boot. To reinstall it: lightsout rebuild ${intent.machine}`,
+      "half-installed",
+    );
+  };
   return { name: "ledger", check, atGate: check };
 }

@@ -10,6 +10,7 @@ import { takeSnapshot } from "../shared/steps/snapshot.ts";
 import { decommission, requireDispensable, requireRebuildable } from "./steps/decommission.ts";
 import { withBootedCopy } from "./steps/followed.ts";
 import { installMachine, prepareBoot } from "./steps/install.ts";
+import { requireInstaller } from "./steps/rebuilt-system.ts";
 import { resetMachine } from "./steps/reset.ts";
 import { agreeToWipe } from "./steps/wipe-question.ts";
 
@@ -44,6 +45,7 @@ export default defineRunbook(
     const found = await agreeToWipe(machine, step, ports);
     const { reset } = found.disks;
     const way = reset ? { reset } : { profile: await prepareBoot(machine, true, step, ports, found.system) };
+    if (found.system && found.answers) await requireInstaller(machine, found.system, step, ports);
     await requireDispensable(machine, found, step, ports);
     const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
     const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;

@@ -123,7 +123,7 @@ const obstacles: readonly Obstacle[] = [
   },
   {
     what: "a run on it is unfinished, or its last one has not succeeded",
-    explains: { blocked: ["parked", "quarantined"] },
+    explains: { blocked: ["parked", "quarantined", "half-installed"] },
     stopsEviction: true,
     exists(box, site) {
       const runs = runsOn(box, site);

@@ -53,7 +53,10 @@ export const machineHelp = {
       step("End the quarantine", "lightsout release <machine>"),
       step("If the machine is still off or cordoned, return it to service", "lightsout power on <machine>"),
     ],
-    notes: ["If a recovery, wake or restart has only timed out, Lightsout ends the quarantine when the machine is back and verified."],
+    notes: [
+      "If a recovery, wake or restart has only timed out, Lightsout ends the quarantine when the machine is back and verified.",
+      "A rebuild needs no release, and ends the quarantine, unless a guard has caused the quarantine.",
+    ],
   },
   "false-proof": {
     meaning: "The machine kept running while its BMC reported Off. Its volumes were released, so they may have had two writers.",

@@ -96,6 +96,20 @@ export const runHelp = {
       step("If it is fixed, end the quarantine", "lightsout release <machine>"),
     ],
   },
+  "boot-refused": {
+    meaning: "An installation or rebuild is waiting for a network boot, and the boot server has refused a request for that machine.",
+    causes: "DHCP gave the firmware another address than the one in lightsout.yaml, or another machine asked in its name.",
+    steps: [
+      step("Read the refused requests, and correct the DHCP reservation or lightsout.yaml", "lightsout arms"),
+      step("End the wait, then repeat your command", "lightsout disarm <machine>"),
+    ],
+  },
+  "alert-persists": {
+    meaning: "An alert that requests a restart was still firing ten minutes or more after that restart. Lightsout does not repeat it.",
+    causes: "The machine has a fault that a restart cannot fix, or the alert's rule is wrong.",
+    steps: [step("Check the machine and the alert's rule", "lightsout why <machine>")],
+    notes: ["The problem ends when the alert is resolved, or has not been sent for a day."],
+  },
   "eviction-limit": {
     meaning:
       "The machine's pods were evicted early three times in 24 hours. Until the first of those is a day old, its pods wait for the recovery.",

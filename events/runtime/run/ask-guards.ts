@@ -1,7 +1,7 @@
 import type { Act, ActIntent, Guard, Observation } from "../../runs/function.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../runs/interruptions.ts";
 import type { Entry, Verdict } from "../../runs/journal.ts";
-import { approvals, countRestarts, hasCut, isAttempt } from "../../runs/journal-queries.ts";
+import { approvals, countRestarts, hasCut, isAttempt, openObligations } from "../../runs/journal-queries.ts";
 import { needlessCode } from "../../runs/outcome.ts";
 import { switchesOn } from "../../runs/permit.ts";
 import { actText } from "../../runs/run-words.ts";
@@ -233,6 +233,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     // A restart of the BMC leaves nothing on the machine that the run must finish.
     first: !entries.some((entry) => (isAttempt(entries, entry) && entry.verb !== "reset-controller") || entry.is === "obliged"),
     hasCut: hasCut(entries),
+    isHalfInstalled: openObligations(context.journal.entries).some(({ kind }) => kind === "half-installed"),
     restarts: countRestarts(entries),
     approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),
     observed,

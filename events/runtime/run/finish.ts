@@ -1,10 +1,11 @@
 import { controlPlaneLost } from "../../catalogue/cluster.ts";
 import { stableId } from "../../catalogue/define-event.ts";
+import { rebuildRequested } from "../../catalogue/machine.ts";
 import { machineQuarantined, runFinished } from "../../catalogue/run.ts";
 import { isBuiltinThat } from "../../catalogue/shadowing.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
 import { type Entry, sourceOfRun } from "../../runs/journal.ts";
-import { inheritedRuns, lastStart, openObligations, outcomeOf, unresolvedIntent } from "../../runs/journal-queries.ts";
+import { hasActed, inheritedRuns, lastStart, openObligations, outcomeOf, unresolvedIntent } from "../../runs/journal-queries.ts";
 import { checksWhole } from "../../runs/repair-kinds.ts";
 import { isRecovery } from "../../state/incidents.ts";
 import { endCut } from "../../state/ledger.ts";
@@ -83,7 +84,10 @@ export async function recordLeftovers(
   if (status === "ok" && lastStart(entries)) await endQuarantine("notBooted", runtime, name, machine);
   if (status === "ok" && entries[0]?.is === "started" && checksWhole(entries[0].event))
     await endQuarantine("failedCheck", runtime, name, machine);
-  const { aim, keeps = [], on } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
+  const { aim, keeps = [], on, own } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
+  // The result of a rebuild replaces an earlier quarantine, which was about the old system.
+  const isRebuild = on === rebuildRequested && own !== "added" && hasActed(entries);
+  if (status === "ok" && isRebuild) await endQuarantine("any", runtime, name, machine);
   // A recovery that ended as `needless` has seen its machine return, unless the recovery worked without the Kubernetes API.
   const hasSeenOn = code !== "needless" || (on !== undefined && on !== controlPlaneLost && isBuiltinThat(isRecovery, on));
   // The run may have found the machine on before any watcher did. Clear the record of an earlier power-off, so that it is not taken as the
@@ -111,7 +115,7 @@ export async function recordLeftovers(
       ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs, ...inFlight } } : {}),
       ...(quarantine
         ? {
-            quarantine: now.quarantine ?? {
+            quarantine: (isRebuild ? undefined : now.quarantine) ?? {
               reason,
               run: name.run,
               since,
@@ -131,16 +135,16 @@ export async function recordLeftovers(
   );
 }
 
-/** Ends a quarantine that has this reason, because a run has seen the machine boot or pass its checks. */
+/** Ends a quarantine that has this reason, because a run has seen the machine boot or pass its checks, or has rebuilt it. */
 async function endQuarantine(
-  reason: "notBooted" | "failedCheck",
+  reason: "notBooted" | "failedCheck" | "any",
   { ledger }: Pick<RuntimeContext, "ledger">,
   { run }: RunName,
   machine: string,
 ): Promise<void> {
   await ledger.change(machine, (now) => {
     const { quarantine, ...rest } = now;
-    return quarantine?.[reason] && now.turn === run ? rest : now;
+    return quarantine && (reason === "any" || quarantine[reason]) && now.turn === run ? rest : now;
   });
 }
 

@@ -84,8 +84,8 @@ export async function refuseHalfInstalled(
   const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
   const half = openObligations(entries).find(({ kind, run: before }) => kind === "half-installed" && before === undefined);
   if (!holder || !half || isFinished(entries) || confirm === half.machine) return;
-  const what = `${half.machine} is half installed: ${holder.function} (run ${holder.run}) has removed its old system and has not finished`;
-  throw new RefusedError(`${what}. If you stop this now, the machine stays half installed until you rebuild it`, {
+  const what = `${half.machine} is being reinstalled: ${holder.function} (run ${holder.run}) has not finished, and may have wiped its disk`;
+  throw new RefusedError(`${what}. If you stop this now, the machine may stay half installed until you rebuild it`, {
     code: "LO_HALF_INSTALLED",
     hint: `Wait for the run to finish: lightsout show ${holder.run}. To continue anyway: --confirm ${half.machine}`,
   });

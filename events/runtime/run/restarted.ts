@@ -1,7 +1,7 @@
 // Prevents a second restart for the same reason, and a restart for a reason that has gone, in both built-in functions and a site's own.
 
 import { readJournal, runIdOf, runOfSource } from "../../runs/journal.ts";
-import { hasActed, lastStart } from "../../runs/journal-queries.ts";
+import { bootEndedAt, hasActed, lastStart } from "../../runs/journal-queries.ts";
 import { isAdded, restartedBy, restartedOtherwise } from "../../runs/restarts.ts";
 import { createRuns, maxClockSkewMs } from "../../runs/runs.ts";
 import { milliseconds } from "../../util/duration.ts";
@@ -69,6 +69,8 @@ async function restartSince(context: RunContext, origin: Started, isCordoned: bo
   const agoMs = await retryStore(context, () => reasonAgeMs(context, origin));
   const startedAt = switched?.to === "on" && switched.function === anew?.function ? Date.parse(switched.at) : 0;
   if (anew && isDated && startedAt > runtime.clock.now() - agoMs) return restartedBy(anew.run, machine);
+  const booting = isDated && !hasChanged ? await retryStore(context, () => runThatBootedWithin(context, agoMs)) : undefined;
+  if (booting !== undefined) return restartedBy(booting, machine);
   if (!bootGuard || agoMs < shortestBootMs) return undefined;
   const look = async (signal: AbortSignal) => bootGuard.restartedWithin?.(machine, agoMs, signal);
   const seen = await unlessEnded(context, (leftBehind) =>
@@ -78,6 +80,19 @@ async function restartSince(context: RunContext, origin: Started, isCordoned: bo
   const needsReturn = isCordoned || (!isAdded(spec) && origin.position === context.position);
   if (!seen || (needsReturn && !seen.isBack)) return undefined;
   return anew?.ended !== undefined && anew.ended >= origin.position ? restartedBy(anew.run, machine) : restartedOtherwise(machine);
+}
+
+/**
+ * Returns a run whose boot of the machine has ended in the last `ms`. A boot raises alerts of its own until the machine is back in service,
+ * which is later than both the power-on and the start of the uptime.
+ */
+async function runThatBootedWithin({ name, runtime: { clock, store } }: RunContext, ms: number): Promise<string | undefined> {
+  const since = clock.now() - ms;
+  for (const { run, subject } of await createRuns(store).since(since, name.key)) {
+    const endedAt = bootEndedAt((await readJournal(store, subject)).entries);
+    if (endedAt !== undefined && endedAt > since) return run;
+  }
+  return undefined;
 }
 
 /**

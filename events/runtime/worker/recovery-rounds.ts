@@ -7,6 +7,7 @@ import { lastDisruption } from "../../runs/journal-queries.ts";
 import { isEndedByPerson, outcomeOfEnd } from "../../runs/outcome.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
 import { type Incident, incidentEventId, isRecovery, setManualFence } from "../../state/incidents.ts";
+import { isLeftHalfInstalled } from "../../state/ledger.ts";
 import type { Stop } from "../../store/store.ts";
 import { minuteMs } from "../../util/duration.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
@@ -68,6 +69,8 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
   for (const { incident, returned } of losses) {
     again.set(incident.machine, returned && (await begun(runtime, incident)));
   }
+  const entries = await Promise.all(losses.map(({ incident }) => runtime.ledger.of(incident.machine)));
+  const halfInstalled = new Set(entries.filter(isLeftHalfInstalled).map(({ machine }) => machine));
   // Read last, because a run that acts is in the index before it starts.
   const recovers = (run: RunSummary) => isRecovery(builtinTypeOf(run.event)) && acts(runtime, run) && !isHintThatWaits(runtime, run);
   const open = await Promise.all(losses.map(({ incident }) => runs.open(incident.machine)));
@@ -81,7 +84,8 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
       continue;
     }
     const next = wantsNext ? await runtime.incidents.nextRound(machine, round) : incident;
-    if (next) await emitRound(runtime, next);
+    // A power cycle cannot help a machine without a system. If the mark ends and the loss does not, `nextRounds` emits this round.
+    if (next && !halfInstalled.has(machine)) await emitRound(runtime, next);
     reported.add(machine);
   }
   return reported;
@@ -161,15 +165,15 @@ const seenOpen = async ({ picture }: Pick<RuntimeContext, "picture">): Promise<s
 /**
  * Starts a new round for every open incident that no run works on. Each round starts only once, however many workers call this at the same
  * time. If the current round has no run yet, its event is emitted again instead, because the worker that should have emitted it may have
- * died. Skips machines that are meant to be off, machines in quarantine, and machines whose recovery a person has ended.
+ * died. Skips machines that are meant to be off, quarantined or half installed, and machines whose recovery a person has ended.
  */
 export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Selection = {}): Promise<void> {
   const machines = which.machine === undefined ? await seenOpen(runtime) : [which.machine];
   const begin = async (machine: string) => {
     const incident = await runtime.incidents.of(machine);
     if (incident?.state !== "open" || incident.ended) return;
-    const { oldEtcd, quarantine, want } = await runtime.ledger.of(machine);
-    if (want === "off" || oldEtcd || quarantine) return;
+    const entry = await runtime.ledger.of(machine);
+    if (entry.want === "off" || entry.oldEtcd || entry.quarantine || isLeftHalfInstalled(entry)) return;
     const hasRun = await begun(runtime, incident);
     // Read last, because a run that acts is in the index before it starts.
     const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(builtinTypeOf(run.event)));

@@ -1,4 +1,5 @@
-import { createSeenHealthy, lightsout, type Problem, type RuntimeContext } from "#events";
+import { lastRefusal } from "#adapters/netboot/port.ts";
+import { createSeenHealthy, lightsout, type Problem, type RunSummary, type RuntimeContext } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
 
@@ -25,4 +26,31 @@ export async function findMissingCluster(runtime: Pick<RuntimeContext, "clock" |
       commands: [lightsout("bootstrap", undefined, "--plan"), lightsout("bootstrap")],
     },
   ];
+}
+
+/** Reports the runs that wait for a network boot which the boot server has refused. */
+export async function findRefusedBoots(
+  { picture }: Pick<RuntimeContext, "picture">,
+  { netboot }: Pick<Ports, "netboot">,
+): Promise<Problem[]> {
+  const runs = [...(await picture.records<RunSummary>("runs")).values()].map(({ value }) => value);
+  const booting = runs.filter(({ obligations = [] }) => obligations.some(({ kind, run }) => kind === "arm" && run === undefined));
+  const arms = await Promise.all(booting.map(({ key }) => netboot.arms.of(key)));
+  return arms.flatMap((arm): Problem | [] => {
+    const why = arm?.state === "armed" ? lastRefusal(arm) : undefined;
+    if (!arm || why === undefined) return [];
+    const { machine } = arm;
+    return {
+      kind: "boot-refused",
+      subject: machine,
+      severity: "normal",
+      what: `${machine} is waiting for its network boot, but the boot server has refused a request`,
+      why,
+      machines: [machine],
+      hands: `Compare the address and macs of ${machine} in lightsout.yaml with its DHCP reservation. Then disarm it, and repeat your command`,
+      commands: [lightsout("arms"), lightsout("disarm", machine)],
+      // Firmware may try another network card next.
+      afterMs: 30_000,
+    };
+  });
 }

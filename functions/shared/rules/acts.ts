@@ -13,6 +13,7 @@ import {
   isUnattended,
   nodeReturnedLate,
   orderedBy,
+  rebuildRequested,
   recoveryRequested,
   removalRequested,
   reviveRequested,
@@ -59,6 +60,10 @@ export const liftsTaint = ({ function: { on, own } }: Pick<ActIntent, "function"
 
 /** Whether the function revives an unresponsive BMC at an operator's request. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;
+
+/** Whether an operator has requested this rebuild directly. A function that a site adds on the same event does not count. */
+export const isOrderedRebuild = (intent: Pick<ActIntent, "event" | "function">): boolean =>
+  intent.function.on === rebuildRequested && intent.function.own !== "added" && byOperator(intent) !== undefined && !isEmitted(intent);
 
 /** Whether the function removes a machine from the cluster permanently. */
 export const removes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === removalRequested;

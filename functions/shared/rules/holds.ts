@@ -12,7 +12,7 @@ import {
   standingOrderCode,
   switchesOn,
 } from "#events";
-import { isCorrection, isHardOrder, liftsTaint, removes, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
+import { isCorrection, isHardOrder, isOrderedRebuild, liftsTaint, removes, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
@@ -64,7 +64,7 @@ function passes(
 ): boolean {
   if (event === undefined) return false;
   if (returnsLate({ function: spec })) return (event.data as { recovery?: string }).recovery === quarantine.run;
-  if (liftsTaint({ function: spec })) return quarantine.after !== "guard";
+  if (liftsTaint({ function: spec }) || isOrderedRebuild({ event, function: spec })) return quarantine.after !== "guard";
   if (isCorrection({ event }) || removes({ function: spec })) return isCorrectable(quarantine);
   return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }

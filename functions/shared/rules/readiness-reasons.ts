@@ -110,6 +110,7 @@ export const reasons = {
   dependency: fault("elsewhere"),
   misconfigured: fault("elsewhere"),
   quarantined: fault("elsewhere"),
+  "half-installed": fault("elsewhere"),
   parked: fault("elsewhere"),
   "old-etcd": fault("elsewhere"),
 

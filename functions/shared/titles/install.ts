@@ -25,6 +25,8 @@ export const installTitles: TitleTable = {
     "send it to the image": "Set the next boot to the image",
     "switch it on": "Power on",
     "switch it off": "Power off",
+    "check that the wipe has not begun": "Check that the wipe has not begun",
+    "it keeps its old system": "Record that the disk was not wiped",
     "cache what it boots": "Download the boot files",
     "it asks what to boot, to be installed": "Wait for the PXE request",
     "it asks what to boot, to be wiped": "Wait for the PXE request before the wipe",

@@ -23,6 +23,7 @@ test("a worker is wiped, reinstalled on its declared disk alone, and proven befo
       "look at what would be wiped after the answer",
       "its BMC can send it to the network",
       "cache what it boots",
+      "pull the installer",
       "storage can do without it",
       "find room for its pods",
       "note its boot id",

@@ -122,14 +122,16 @@ test("after a rebuild that broke off, the run that brings the machine back remov
   expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
-test("a machine that is Ready but still cordoned after a cancelled upgrade is listed once, with the command that removes the cordon", async () => {
+test("a machine that is Ready but still cordoned after a cancellation during a freeze is listed once, with the command that uncordons it", async () => {
   const rig = await cluster({ functions: [upgrade, switchesOn] });
   rig.world.api.drainMs = 500_000;
   rig.box.pods = [{ name: "web-0", owner: "ReplicaSet/web" }];
   const run = await rig.say("upgrade-requested", { machine: "gpu-02", version: "v1.14.0" });
   await rig.until("it drains", () => rig.box.did.drain === 1);
+  await rig.say("freeze-requested", { reason: "audit" });
   await rig.say("run-cancel-requested", { run });
   expect(await rig.ended(run)).toBe("cancelled");
+  await rig.say("freeze-released", {});
   expect(await marksOn(rig)).toEqual({ left: ["cordon"], quarantine: undefined, told: ["gpu-02 is still cordoned"] });
   const [entry] = await rig.runtime.attention.all();
   expect(entry).toMatchObject({
@@ -184,7 +186,7 @@ test("an order that would leave a control plane half installed is refused, unles
   const off = (more: object = {}) => rig.say("power-off-requested", { machine: "cp-01", hard: true, ...more });
   const refusal = {
     code: "LO_HALF_INSTALLED",
-    message: `cp-01 is half installed: rebuild (run ${run}) has removed its old system and has not finished. If you stop this now, the machine stays half installed until you rebuild it`,
+    message: `cp-01 is being reinstalled: rebuild (run ${run}) has not finished, and may have wiped its disk. If you stop this now, the machine may stay half installed until you rebuild it`,
     hint: `Wait for the run to finish: lightsout show ${run}. To continue anyway: --confirm cp-01`,
   };
   await expect(off()).rejects.toMatchObject(refusal);
@@ -215,8 +217,11 @@ test("a cordon that a person removes by hand disappears from the list", async ()
   rig.box.pods = [{ name: "web-0", owner: "ReplicaSet/web" }];
   const run = await rig.say("upgrade-requested", { machine: "gpu-02", version: "v1.14.0" });
   await rig.until("it drains", () => rig.box.did.drain === 1);
+  // During a freeze, a cancelled run leaves its cordon.
+  rig.stopFile = "STOP";
   await rig.say("run-cancel-requested", { run });
   await rig.ended(run);
+  rig.stopFile = undefined;
   const look = async () => {
     await rig.clock.sleep(120_000);
     await find();

@@ -1,0 +1,66 @@
+// An alert that keeps firing is one event, so it starts no second run that could report that the restart did not help.
+import {
+  createRuns,
+  groupByPlace,
+  isAutomaticRestart,
+  lastStart,
+  lightsout,
+  minuteMs,
+  type Problem,
+  type RuntimeContext,
+  readJournal,
+  runOfSource,
+} from "#events";
+import type { Inventory } from "../inventory/port.ts";
+import { keptAlerts } from "./kept-alerts.ts";
+
+/** An alert that was repeated well after its restart. */
+export interface Persisting {
+  readonly machine: string;
+  readonly alert: string;
+  /** The run that restarted the machine, or found that it had restarted already. */
+  readonly run: string;
+}
+
+export const persistingAlerts = keptAlerts<Persisting>("alerts.persisting");
+
+/** A rule that averages over several minutes keeps firing for that long after its cause has gone. */
+const resolvesWithinMs = 10 * minuteMs;
+
+/**
+ * Returns the run that handled an alert's restart, if the alert should have been resolved by now.
+ *
+ * @param runs the runs that the alert has started. The restart is one of them, or a child run
+ */
+export async function findFutileRestart(
+  { clock, site, specs, store }: Pick<RuntimeContext, "clock" | "site" | "specs" | "store">,
+  machine: string,
+  runs: readonly string[],
+): Promise<string | undefined> {
+  for await (const { event, function: name, outcome, run, subject, updatedAt } of createRuns(store).newest(machine)) {
+    if (!runs.includes(run) && !runs.includes(runOfSource(site, event.source) ?? "")) continue;
+    const spec = specs.find(({ id }) => id === name);
+    // A restart that has failed or is still waiting has a problem of its own.
+    if (!spec || outcome?.status !== "ok") continue;
+    const { entries } = await readJournal(store, subject);
+    const [started] = entries;
+    if (started?.is !== "started" || !isAutomaticRestart(spec, started.event, specs)) continue;
+    if (outcome.code === "needless" || lastStart(entries)) return clock.now() - Date.parse(updatedAt) < resolvesWithinMs ? undefined : run;
+  }
+  return undefined;
+}
+
+/** Reports the machines whose alerts have outlived their restarts. */
+export async function findPersisting(runtime: Pick<RuntimeContext, "clock" | "picture">, inventory: Inventory): Promise<Problem[]> {
+  const alerts = (await persistingAlerts.current(runtime)).filter(({ machine }) => inventory.has(machine));
+  const byMachine = new Map(alerts.toSorted((a, b) => b.alert.localeCompare(a.alert)).map((one) => [one.machine, one]));
+  const groups = groupByPlace("alert-persists", "rack", [...byMachine.values()], (name) => inventory.machine(name));
+  return groups.map(({ first: { alert, machine, run }, who, ...group }) => ({
+    ...group,
+    severity: "normal",
+    what: `${who} still reported by an alert, so the restart did not help`,
+    why: `The alert ${alert} keeps firing for ${machine}. Lightsout does not restart a machine twice for one alert`,
+    hands: `Check ${machine} for a fault that a restart cannot fix, or correct the alert's rule`,
+    commands: [lightsout("why", machine), lightsout("show", run)],
+  }));
+}
