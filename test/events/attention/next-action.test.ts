@@ -1,0 +1,123 @@
+import { expect, test } from "vitest";
+import { lightsout, renderProblem } from "#events";
+import { lostControlPlanes, problemsOfMachines } from "#events/attention/machines.ts";
+import { mergeProblems } from "#events/attention/merge.ts";
+import { problemsOfWaits } from "#events/attention/waits.ts";
+
+const since = "2026-01-01T00:00:00.000Z";
+const recovery = { run: "r1", function: "node-lost", event: { type: "node-lost" }, status: "waiting", reason: "silent", obligations: [] };
+const dark = { silent: { since, why: "no answer" } };
+const quarantine = { reason: "it failed", run: "r0", since };
+const left = (kind, undo) => ({ run: "r0", obligations: [{ kind, machine: "w", undo }] });
+const halfInstalled = left("half-installed", "lightsout rebuild w");
+const sick = { kind: "sick", subject: "cause", summary: "cause", cause: "cause", evidence: [], since, isLasting: true, node: "not-ready" };
+const repairable = { ...sick, fix: "repair", advice: { commands: [lightsout("repair", "w")] } };
+const broken = { ...sick, fix: "manual", advice: { hands: "Check its disk", commands: [lightsout("why", "w")] } };
+const fence = (stage) => ({ run: recovery, incident: { manualFence: { stage, cause: "silent-bmc", run: "r1", pods: ["db/db-0"] } } });
+
+/** The records of a site whose machines, which share a rack, are in these states. A machine is lost unless it `isReady`. */
+function siteOf(states) {
+  const all = Object.entries(states);
+  const records = (read) => new Map(all.flatMap(([machine, state]) => (read(state) ? [[machine, { machine, ...read(state) }]] : [])));
+  const power = records((state) => state.power);
+  return {
+    now: Date.parse(since) + 600_000,
+    runs: all.flatMap(([key, { run }]) => (run ? { ...run, key } : [])),
+    ledger: records(({ entry }) => entry),
+    incidents: records(({ incident, isReady }) => !isReady && { state: "open", openedAt: Date.parse(since), ...incident }),
+    diagnoses: records(({ diagnosis, entry }) => diagnosis && { ...diagnosis, isQuarantined: Boolean(entry?.quarantine) }),
+    power,
+    offOrSilent: [...power.values()],
+    holds: all.flatMap(([name, { isHeld }]) => (isHeld ? { scope: "machine", name, by: "on-call", since } : [])),
+    attested: new Set(records(({ isAttested }) => isAttested).keys()),
+    specs: [{ id: "node-lost", aim: "on" }],
+    raised: [],
+    isReady: (machine) => states[machine].isReady === true,
+    isObserved: (machine) => states[machine].isObserved,
+    placeOf: (machine) => ({ pool: "general", rack: "a", domains: [], bmc: {}, ...states[machine].place }),
+  };
+}
+
+/** Each problem's id and advice. A manual step is shown as its code in brackets. */
+function adviceFor(states) {
+  const site = siteOf(states);
+  const found = [...problemsOfWaits(site), ...problemsOfMachines(site)];
+  const due = [...found, ...lostControlPlanes(site, found)];
+  const { reported } = mergeProblems({ due, pending: [], plain: [], refused: [], diagnoses: site.diagnoses, site });
+  const shorten = ({ code, text }) => (code ? `[${code}]` : text.replace("lightsout ", ""));
+  return [...reported.values()].map(renderProblem).map(({ advice, id }) => `${id}: ${advice.map(shorten).join(", ")}`);
+}
+
+const states = {
+  lost: {},
+  "after a declined recovery": { incident: { last: { status: "denied" } } },
+  "after a failed recovery": { incident: { last: { status: "failed" } } },
+  "after a refused recovery": { incident: { last: { status: "refused" } } },
+  "after an observed recovery": { incident: { last: { status: "observed" } } },
+  held: { isHeld: true },
+  observed: { isObserved: true },
+  off: { power: { state: "off", since } },
+  "off and observed": { power: { state: "off", since }, isObserved: true },
+  "no BMC": { place: { bmc: undefined } },
+  "no BMC, attested": { place: { bmc: undefined }, isAttested: true },
+  "silent BMC": { power: dark, run: recovery },
+  "silent BMC, with outlets": { power: dark, run: recovery, place: { mains: {} } },
+  "rejected login": { power: { silent: { ...dark.silent, cause: "login" } }, run: recovery, place: { mains: {} } },
+  "asked to check": { ...fence("check"), place: { bmc: undefined } },
+  "asked to unplug": { ...fence("unplug"), power: dark },
+  "confirmed off": { ...fence("confirmed"), power: dark, isAttested: true },
+  "may be plugged in": { ...fence("plug-in"), power: dark, isAttested: true },
+  repairable: { diagnosis: repairable },
+  "broken disk": { diagnosis: broken },
+  quarantined: { entry: { quarantine } },
+  "quarantined and Ready": { entry: { quarantine }, isReady: true },
+  "half installed": { entry: { left: halfInstalled }, diagnosis: broken },
+  "half installed and quarantined": { entry: { quarantine, left: halfInstalled }, diagnosis: broken },
+  "cordoned and Ready": { entry: { left: left("cordon", "kubectl uncordon w") }, isReady: true },
+  "cordoned and lost": { entry: { left: left("cordon", "kubectl uncordon w") } },
+  "recovery asks": { run: { ...recovery, status: "asking" } },
+  "parked, outcome unknown": { run: { ...recovery, status: "parked" } },
+  "parked, nothing sent": { run: { ...recovery, status: "parked", hadNoEffect: true } },
+  "control plane in recovery": { place: { role: "control-plane" }, run: recovery },
+  "control plane, off": { place: { role: "control-plane" }, run: recovery, power: { state: "off", since } },
+  "control plane, repairable": { place: { role: "control-plane" }, run: recovery, diagnosis: repairable },
+};
+
+test("the problems and the advice for each state of a machine", () => {
+  const lines = Object.entries(states).flatMap(([name, w]) => adviceFor({ w }).map((line) => `${name} -> ${line}`));
+  expect(lines.join("\n")).toMatchInlineSnapshot(`
+    "lost -> lost/rack a: recover w, why w
+    after a declined recovery -> lost/rack a: recover w, why w
+    after a failed recovery -> lost/rack a: [other], why w, recover w
+    after a refused recovery -> lost/rack a: [other], why w, recover w
+    after an observed recovery -> lost/rack a: [other], why w, trust w ask
+    held -> lost/rack a: [other], why w, release w
+    observed -> lost/rack a: [other], why w, trust w ask
+    off -> off/rack a: power on w, power off w
+    off and observed -> off/rack a: power on w, power off w
+    no BMC -> lost/rack a: [other], why w, attest w off --reason "it is unplugged"
+    no BMC, attested -> lost/rack a: [other], why w, attest w off --reason "it is unplugged"
+    silent BMC -> bmc-lost/rack a: [other], why w, doctor
+    silent BMC, with outlets -> bmc-lost/rack a: revive w, why w, doctor
+    rejected login -> bmc-lost/cause:login: [other], why w, doctor
+    asked to unplug -> bmc-lost/rack a: [other], why w, doctor
+    confirmed off -> bmc-lost/rack a: [other], why w, doctor
+    may be plugged in -> bmc-lost/rack a: [other], why w, doctor
+    repairable -> lost/rack a: repair w, why w
+    broken disk -> lost/rack a: [other], why w, recover w
+    quarantined -> quarantine/w: [other], why w, release w
+    quarantined and Ready -> quarantine/w: release w, why w
+    half installed -> lost/rack a: [other], why w, recover w
+    half installed -> left/w: [other], why w, rebuild w, show r0
+    half installed and quarantined -> quarantine/w: [other], why w, release w
+    cordoned and Ready -> left/w: power on w, kubectl uncordon w, show r0
+    cordoned and lost -> lost/rack a: recover w, why w
+    cordoned and lost -> left/w: why w, power on w, kubectl uncordon w, show r0
+    recovery asks -> question/r1: approve r1, approve r1 --refuse, show r1
+    parked, outcome unknown -> parked/r1: [other], show r1, resume r1 happened, resume r1 did-not-happen, resume r1 abandon
+    parked, nothing sent -> parked/r1: [other], show r1, resume r1 did-not-happen, resume r1 happened, resume r1 abandon
+    control plane in recovery -> control-plane/w: show r1
+    control plane, off -> off/w: power on w, show r1
+    control plane, repairable -> control-plane/w: repair w, show r1"
+  `);
+});
