@@ -1,8 +1,11 @@
-export { byHand } from "./attention/advice.ts";
+export { byHand, manualStep } from "./attention/advice.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
+export { isRestarting } from "./attention/machine-runs.ts";
+export { leaveOffText, nextAction, nextActionOfGroup } from "./attention/next-action.ts";
+export { readSite } from "./attention/read-site.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
-export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./attention/site.ts";
+export { byPlace, type Found, groupByPlace, type Place, patienceMs, type SiteRecords } from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus/bus.ts";
@@ -128,7 +131,7 @@ export { createAttention } from "./problems/list.ts";
 export type { LocalProblem } from "./problems/local-problems.ts";
 export { type Problem, type ProblemSource, problemId } from "./problems/problem.ts";
 export { renderProblem } from "./problems/render.ts";
-export type { Advice, ManualCode, Suggestion } from "./problems/suggestion.ts";
+export { type Advice, type ManualCode, needsPerson, type Suggestion, suggestionsOf } from "./problems/suggestion.ts";
 export type { ActCode } from "./runs/act-code.ts";
 export { type Claim, createClaims } from "./runs/claims.ts";
 export type {

@@ -54,9 +54,3 @@ function known(machines: readonly Machine[]): string {
   const names = machines.map((machine) => machine.name);
   return `Known machines: ${abridged(names, 8)}`;
 }
-
-/** Returns a function that finds a machine by its name. It returns `undefined` for a name that the inventory lacks. */
-export const finderOf =
-  (inventory: Inventory) =>
-  (name: string): Machine | undefined =>
-    inventory.has(name) ? inventory.machine(name) : undefined;

@@ -1,4 +1,4 @@
 export { normaliseHost } from "../url-host.ts";
-export { createInventory, finderOf } from "./inventory.ts";
+export { createInventory } from "./inventory.ts";
 export { type ImportedNode, importNightwatch } from "./nightwatch.ts";
-export type { Machine, Role, Trust } from "./port.ts";
+export { finderOf, type Machine, type Role, type Trust } from "./port.ts";

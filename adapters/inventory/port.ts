@@ -119,3 +119,9 @@ export const isIn =
 /** The named machines, each once and in the given order; all machines without `names`. Throws `LO_UNKNOWN_MACHINE`. */
 export const machinesNamed = (inventory: Inventory, names: readonly string[] | undefined): readonly Machine[] =>
   names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
+
+/** Returns a function that finds a machine by its name. It returns `undefined` for a name that the inventory lacks. */
+export const finderOf =
+  (inventory: Inventory) =>
+  (name: string): Machine | undefined =>
+    inventory.has(name) ? inventory.machine(name) : undefined;

@@ -1,6 +1,6 @@
-import { traitsOf } from "#events";
-import { groupingMs, type Item, maxMachines, offersColdStart } from "./grouping.ts";
-import { isWithin, type Notification } from "./notification.ts";
+import { type ManualCode, traitsOf } from "#events";
+import { fenceStepOf, groupingMs, type Item, maxMachines, offersColdStart, outageKey } from "./grouping.ts";
+import { answeredAlarm, isWithin, type Notification } from "./notification.ts";
 
 /** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
 interface AlarmCause {
@@ -28,9 +28,13 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
   const problems = [...offers, ...items.flatMap(problemsOf)].slice(0, maxKnown);
   const fresh = problems.filter(({ follows, name }) => ![name, ...follows].some((one) => before.has(one)));
   const names = [...before].slice(-maxKnown).map(([name, goneAt]) => [name, goneAt ?? now]);
-  const known = Object.fromEntries([...names, ...problems.map(({ name }) => [name, null])]);
+  const current = [...problems.map(({ name }) => name), ...items.flatMap(factsOf).slice(0, maxKnown)];
+  const known = Object.fromEntries([...names, ...current.map((name) => [name, null])]);
 
-  const { alarm, severity, state } = matter;
+  const { severity, state } = matter;
+  const steps = newFenceSteps(items, before);
+  const isConfirmed = (steps.has("leave-off") || steps.has("plug-in")) && matter.alarm.count > 0 && areUrgentOnesConfirmed(items);
+  const alarm = isConfirmed ? answeredAlarm(matter.alarm) : matter.alarm;
   const nonces = items.flatMap(({ question }) => question?.nonce ?? []);
   const beginsToAsk = fresh.includes(coldStartOffer) || (nonces.length > 0 && nonces.every((nonce) => !before.has(nonce)));
   const isUnanswered = alarm.count > 0 && state === "open" && !alarm.answered;
@@ -40,14 +44,45 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
   const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
   const isUnseen = isUnanswered || (state === "open" && alarm.isUnseen === true);
   const isMoreOfTheSame = isUnseen && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
-  if (fresh.length === 0 || isLessUrgent || isMoreOfTheSame) return { alarm, known };
+  const mustRing = steps.has("unplug") || steps.has("plug-in");
+  if (!mustRing && (fresh.length === 0 || isLessUrgent || isMoreOfTheSame)) return { alarm, known };
   const count = alarm.count + 1;
-  const first = isEscalating ? alarm.first : count;
-  return { known, alarm: { count, first, at: now, ...(alarm.answered && !isUrgent && { answered: true, isUnseen: true }) } };
+  const next = { count, first: isEscalating ? alarm.first : count, at: now, ...(steps.has("plug-in") && { isAwaited: true as const }) };
+  const staysAnswered = alarm.answered && !isUrgent && !steps.has("unplug");
+  return { known, alarm: staysAnswered ? { ...next, answered: true, isUnseen: true } : next };
 }
 
+const stepName = (step: ManualCode, { machines }: Item): string => `${step} ${machines[0]}`;
+
+/** What people learn from an item besides its problem: that its machines are down, and the step of a manual fence. */
+function factsOf(item: Item): string[] {
+  const step = fenceStepOf(item);
+  const outages = item.down ? item.machines.slice(0, maxMachines).map(outageKey) : [];
+  const urgent = item.severity === "urgent" ? outages.map((name) => `urgent ${name}`) : [];
+  return [...(step ? [stepName(step, item)] : []), ...outages, ...urgent];
+}
+
+/** The steps of manual fences that people do not know yet. A request that returns after its confirmation has expired is new again. */
+function newFenceSteps(items: readonly Item[], known: ReadonlyMap<string, number | null>): ReadonlySet<ManualCode> {
+  const isNew = (step: ManualCode, item: Item): boolean => {
+    const goneAt = known.get(stepName(step, item));
+    return goneAt === undefined || (goneAt !== null && known.has(stepName("leave-off", item)));
+  };
+  return new Set(
+    items.flatMap((item) => {
+      const step = fenceStepOf(item);
+      return step && isNew(step, item) ? step : [];
+    }),
+  );
+}
+
+/** A confirmation that a machine is off answers the alarm, unless something else is urgent too. */
+const areUrgentOnesConfirmed = (items: readonly Item[]): boolean =>
+  items.every((item) => item.severity !== "urgent" || fenceStepOf(item) === "leave-off" || fenceStepOf(item) === "plug-in");
+
 /** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */
-function problemsOf({ actions = [], hands, id, kind, machines, parts, question, severity }: Item): AlarmCause[] {
+function problemsOf(item: Item): AlarmCause[] {
+  const { actions = [], hands, id, kind, machines, parts, question, severity } = item;
   const named = (isUrgent: boolean): AlarmCause[] => {
     const prefix = isUrgent ? "urgent " : "";
     // Failing functions share one entry, and people are notified of each.
@@ -67,6 +102,8 @@ function problemsOf({ actions = [], hands, id, kind, machines, parts, question, 
       // This entry lasts as long as a recovery does, so it also stands for a repair that has failed meanwhile.
       if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };
       if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine), `${name} needs hands`);
+      // These add nothing to an outage that people know of. The steps of a manual fence start their own alarms.
+      if (kind === "control-plane" || kind === "down" || fenceStepOf(item)) follows.push(prefix + outageKey(machine));
       return { name, isUrgent, follows };
     });
   };

@@ -38,6 +38,7 @@ export function dueAs(matter: Notification, recipient: Recipient, audience: Audi
   }
   if (severity === "news") return policy.news.includes(person) && !chat.pages ? "news" : undefined;
   if (severity === "urgent" && !alarm.answered && urgentRecipients(matter, audience, now).includes(person)) return "urgent";
+  if (alarm.isAwaited && recipient.name in matter.sent && !chat.pages) return "normal";
   if (!normalRecipients(audience).includes(person)) return undefined;
   const quietUntil = policy.quietUntil(now);
   const dueAt = quietUntil === undefined ? now : Math.min(quietUntil, policy.nextMorning(alarm.at));

@@ -1,4 +1,4 @@
-import { explain, stableId } from "#events";
+import { explain, type Suggestion, stableId } from "#events";
 import type { Message } from "../chat/port.ts";
 import { type Audience, dueAs, type Recipient } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
@@ -120,10 +120,13 @@ function editFor(matter: Notification, sent: Sent, message: Message, { chat, per
   return undefined;
 }
 
+/** A new kind of next action cannot wait, but a change in its wording can. */
+const kindOf = (step: Suggestion): string | undefined => (step.is === "manual" ? step.code : step.action?.verb);
+
 /** What is stored of a message to find out later whether it needs an edit. */
 const versionOf = (message: Message, { notes, severity, state }: Notification, now: number) => ({
   editedAt: now,
   over: message.over,
   whole: stableId(JSON.stringify(message)),
-  essence: stableId(JSON.stringify([state, severity, message.buttons, message.machines, notes])),
+  essence: stableId(JSON.stringify([state, severity, message.buttons, message.machines, notes, message.advice?.map(kindOf)])),
 });

@@ -1,4 +1,4 @@
-import { type AttentionEntry, kindOfEntry, problemId, type RunSummary, runOfSource, stableId } from "#events";
+import { type AttentionEntry, kindOfEntry, type ManualCode, problemId, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
 import type { NotifierContext } from "./context.ts";
 import { isWithin, type Notification, newMatter } from "./notification.ts";
@@ -15,6 +15,14 @@ export interface Item extends AttentionEntry {
 
 /** Whether a cold start is among the item's commands. */
 export const offersColdStart = ({ actions = [] }: Item): boolean => actions.some(({ verb }) => verb === "cold-start");
+
+/** The step that an operator who controls a machine's power is asked to take, if the item has one. */
+export function fenceStepOf({ advice: [first] = [] }: Item): ManualCode | undefined {
+  return first?.is === "manual" && ["unplug", "leave-off", "plug-in"].includes(first.code) ? first.code : undefined;
+}
+
+/** The key of a matter that has reported this machine as down. */
+export const outageKey = (machine: string): string => `outage ${machine}`;
 
 /** Problems in one place that begin within this time are taken to have one cause. */
 export const groupingMs = 10 * 60_000;
@@ -59,7 +67,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
       return [...(rack === undefined ? [] : [`rack ${rack}`]), ...domains];
     });
     // The id of the failing functions' entry changes with their number.
-    const own = [`entry ${id}`, ...(kind === "function-error" ? [kind] : [])];
+    const own = [`entry ${id}`, ...(kind === "function-error" ? [kind] : []), ...(entry.down ? some.map(outageKey) : [])];
     const keys = [...own, ...(parent === undefined ? [] : [`run ${parent}`]), ...some.map((machine) => `machine ${machine}`)];
     return { ...entry, what: question?.ask ?? entry.what, kind, question, keys, places: [...new Set(places)] };
   });
@@ -72,18 +80,44 @@ export function group(items: readonly Item[], matters: readonly Notification[], 
   const begin = ({ id }: Item): Notification => ({ ...newMatter(stableId(id, now), now), recurs: ended.has(`entry ${id}`) });
   const groups = new Map<Notification, Item[]>(current.map((matter) => [matter, []]));
   const oldestFirst = current.toSorted((one, other) => one.openedAt - other.openedAt);
-  const byKey = new Map(oldestFirst.flatMap((matter) => matter.keys.map((key) => [key, matter] as const)));
+  /** The matters that have each key. The last one has priority. */
+  const byKey = new Map<string, Notification[]>();
+  const link = (matter: Notification, keys: readonly string[]): void => {
+    for (const key of keys) byKey.set(key, [...(byKey.get(key) ?? []).filter((other) => other !== matter), matter]);
+  };
+  for (const matter of oldestFirst) link(matter, matter.keys);
   const recent = oldestFirst.filter(({ openedAt }) => isWithin(groupingMs, openedAt, now));
-  for (const item of items) {
+  /** The machines of each matter's urgent items. Those items are assigned first. */
+  const urgent = new Map<Notification, Set<string>>();
+  for (const item of items.toSorted((one, other) => Number(one.severity !== "urgent") - Number(other.severity !== "urgent"))) {
     const related = [
-      ...item.keys.map((key) => byKey.get(key)),
-      ...item.places.map((place) => recent.find((one) => one === byKey.get(place))),
-      recent.length >= maxAtOnce ? recent.at(-1) : undefined,
+      ...item.keys.flatMap((key) => byKey.get(key)?.toReversed() ?? []),
+      ...item.places.flatMap((place) => byKey.get(place)?.toReversed() ?? []).filter((one) => recent.includes(one)),
+      ...(recent.length >= maxAtOnce ? recent.toReversed() : []),
     ];
-    const matter = related.find((one) => one && (groups.get(one)?.length ?? 0) < maxItems) ?? begin(item);
+    const fits = (one: Notification): boolean => (groups.get(one)?.length ?? 0) < maxItems && mayJoin(item, one, urgent.get(one));
+    const matter = [...new Set(related)].find(fits) ?? begin(item);
     if (!groups.has(matter)) recent.push(matter);
     groups.set(matter, [...(groups.get(matter) ?? []), item]);
-    for (const key of [...item.keys, ...(recent.includes(matter) ? item.places : [])]) byKey.set(key, matter);
+    if (item.severity === "urgent") {
+      const machines = urgent.get(matter) ?? new Set();
+      for (const machine of item.machines) machines.add(machine);
+      urgent.set(matter, machines);
+    }
+    link(matter, [...item.keys, ...(recent.includes(matter) ? item.places : [])]);
   }
   return groups;
+}
+
+/**
+ * Keeps urgent problems apart from the lesser problems of other machines, such as version drift.
+ *
+ * @param urgent the machines of the matter's urgent items, if it has such items
+ */
+function mayJoin({ id, machines, severity }: Item, matter: Notification, urgent: ReadonlySet<string> | undefined): boolean {
+  if (severity !== "urgent") return !urgent || (machines.length > 0 && machines.every((machine) => urgent.has(machine)));
+  if (urgent || matter.severity === "urgent") return true;
+  const keys = new Set(matter.keys);
+  const hasGotWorse = keys.has(`entry ${id}`) || machines.some((machine) => keys.has(outageKey(machine)));
+  return hasGotWorse || (matter.machines.length > 0 && new Set(matter.machines).isSubsetOf(new Set(machines)));
 }

@@ -56,6 +56,8 @@ export interface Alarm {
   readonly answered?: true;
   /** That response was to an earlier alarm, so the person may not have seen this one. */
   readonly isUnseen?: true;
+  /** A person is waiting for this message, so it reaches the recipients of the last one at once, also in quiet hours. */
+  readonly isAwaited?: true;
 }
 
 /** The alarm after a person has responded to it. */

@@ -6,6 +6,7 @@ import {
   type Hold,
   isDecidedByPerson,
   isRecovery,
+  isRestarting,
   listed,
   noAnswer,
   personText,
@@ -14,7 +15,7 @@ import {
 } from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
-import type { Item } from "./grouping.ts";
+import { type Item, outageKey } from "./grouping.ts";
 import type { AskedQuestion, Notification } from "./notification.ts";
 import type { PersonResponse } from "./transitions.ts";
 import { isInService, statesOf, subjectOf } from "./wording.ts";
@@ -90,10 +91,12 @@ function cancelledText(about: string, reason = "no reason was recorded"): string
   return who === undefined ? `${about} was cancelled: ${reason}.` : `${personText(who)} cancelled ${about}.`;
 }
 
-/** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
+/** The unfinished runs that a matter follows to their end: those that have asked, and those that recover or restart its machines. */
 export function runsOf(matter: Notification, unfinished: Iterable<RunSummary>): RunSummary[] {
   const [runs, machines] = [new Set(matter.runs), new Set(matter.machines)];
-  return [...unfinished].filter(({ event, key, run }) => runs.has(run) || (isRecovery(builtinTypeOf(event)) && machines.has(key)));
+  const bringsBack = (run: RunSummary): boolean =>
+    isRecovery(builtinTypeOf(run.event)) || (isRestarting(run) && matter.keys.includes(outageKey(run.key)));
+  return [...unfinished].filter((run) => runs.has(run.run) || (machines.has(run.key) && bringsBack(run)));
 }
 
 /** What a message says while Lightsout works. It names no steps, because services limit the number of edits. */

@@ -1,9 +1,9 @@
-import { cut, harmless, listed, plural } from "#events";
+import { cut, harmless, listed, plural, type Suggestion } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
 import type { MachineRow } from "../operator/port.ts";
 import { type Words, wordFor } from "../operator/status.ts";
 import type { NotifyPolicy } from "./context.ts";
-import type { Item } from "./grouping.ts";
+import { fenceStepOf, type Item } from "./grouping.ts";
 import type { Action, Notification } from "./notification.ts";
 
 /** Questions are approved from a message only if it shows each of them whole. Together they may be this long. */
@@ -18,7 +18,7 @@ export function describe(
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
   const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
-  const sorted = items.toSorted((one, other) => Number(!one.question) - Number(!other.question));
+  const sorted = items.toSorted((one, other) => rankOf(one) - rankOf(other));
   // Questions must not hide what makes the phone ring, such as the storm that has caused them.
   const hides = questions.length > maxShown || !items.some(({ question, severity }) => question && severity === "urgent");
   const lead = questions.length > 0 && hides ? items.find(({ question, severity }) => !question && severity === "urgent") : undefined;
@@ -33,12 +33,34 @@ export function describe(
   const [first] = sorted;
   if (wipes) lines.splice(lead ? 1 : 0, 0, "This wipes disks, so it cannot be approved from a message.");
   if (isOne && first?.why) lines.push(cut(first.why, 250));
-  if (isOne && first?.hands) lines.push(`Manual step: ${cut(first.hands, 250)}`);
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`This request expires ${policy.localTime(Date.parse(until))}.`);
-  if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
-  const advice = isOne ? first?.advice?.filter((one) => one.is === "manual" || lines.includes(one.text)) : undefined;
-  return { text, lines, advice, canApprove, help: (lead ?? first)?.help };
+
+  const advised = sorted.find(fenceStepOf) ?? (isOne || questions.length === 0 ? first : undefined);
+  const advice = advised && !(canApprove && advised.question) ? shownAdvice(advised) : [];
+  const steps = advice.map((one) => (one.is === "manual" ? `Manual step: ${cut(one.text, 400)}` : one.text));
+  if (!isOne && steps.length > 0) steps.unshift(advised?.machines.length ? `For ${listed(advised.machines)}:` : "For the first problem:");
+  if (!isOne && !canApprove) steps.push("lightsout attention");
+  // The descriptions give way to the next action, but a question that can be approved is always shown whole.
+  const room = longestText - [text, ...steps, ""].join("\n").length;
+  const described = canApprove || lines.length === 0 ? lines : cut(lines.join("\n"), Math.max(room, 100)).split("\n");
+  return { text, lines: [...described, ...steps], advice, canApprove, help: (lead ?? first)?.help };
+}
+
+/** Questions come first, then a manual fence, and then the problems for which there is something to do. */
+function rankOf(item: Item): number {
+  if (item.question) return 0;
+  if (fenceStepOf(item)) return fenceStepOf(item) === "unplug" ? 1 : 2;
+  return item.advice?.every((one) => one.is === "command" && one.readOnly) ? 4 : 3;
+}
+
+/** The manual step and two commands. A parked run gets both of its answers, because the wrong one can quarantine a healthy machine. */
+function shownAdvice({ advice = [], commands, hands }: Item): Suggestion[] {
+  // A site's own entries have only texts, and a site's program may have changed the texts of others.
+  const typed = new Map(advice.map((one) => [one.text, one]));
+  const isChoice = advice.some((one) => one.is === "manual" && one.code === "check-outcome");
+  const shown = commands.slice(0, isChoice ? 3 : 2).map((text): Suggestion => typed.get(text) ?? { is: "command", text });
+  return hands ? [typed.get(hands) ?? { is: "manual", text: hands, code: "other" }, ...shown] : shown;
 }
 
 function headingOf(items: readonly Item[]): string {

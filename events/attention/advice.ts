@@ -1,4 +1,4 @@
-// What a person should do next about a machine. The first command is accepted now and helps. It never wipes a disk, and never passes a
+// The parts from which advice is built. The first command is accepted now and helps. It never wipes a disk, and never passes a
 // guard: where only that is left, a person has to look first, and the advice has `hands`.
 
 import { gpuRepairRequested } from "../catalogue/gpu.ts";
@@ -9,10 +9,9 @@ import { wakeRequested } from "../catalogue/scale.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { type Command, fenceCommand, isAction, lightsout, program, type Verb } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
-import type { Advice } from "../problems/suggestion.ts";
+import { type Advice, type ManualCode, withAdvice, withCommands } from "../problems/suggestion.ts";
 import type { Obligation } from "../runs/journal.ts";
 import type { RunSummary } from "../runs/runs.ts";
-import type { Incident } from "../state/incidents.ts";
 import type { LedgerEntry } from "../state/ledger.ts";
 import { type Hold, holdsCovering } from "../state/settings.ts";
 import { personText } from "../util/text/person-text.ts";
@@ -29,10 +28,17 @@ export const byHand = (hands: string, machine: string, ...afterwards: readonly C
   commands: [lightsout("why", machine), ...afterwards],
 });
 
+/** Like `byHand`, for a kind of work that has a code. */
+export const manualStep = (code: ManualCode, hands: string, machine: string, ...afterwards: readonly Command[]): Advice => ({
+  ...byHand(hands, machine, ...afterwards),
+  manual: { code, machine },
+});
+
 const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
   mains !== undefined || (bmc !== undefined && bmc.can?.includes("off") !== false);
 
-const lookAt = (machine: string): string => `Check the console of ${machine} to see why it does not boot or join the cluster`;
+/** The manual step for a machine that a restart has not brought back. */
+export const lookAt = (machine: string): string => `Check the console of ${machine} to see why it does not boot or join the cluster`;
 
 /** A release is enough for a machine that has come back. After a restart through its operating system, a power cycle is still untried. */
 export function adviceForQuarantine({ left, machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
@@ -47,18 +53,12 @@ export function adviceForQuarantine({ left, machine, quarantine, want }: LedgerE
   if (site.isReady(machine)) return { commands: [release, why] };
   const isTainted = left?.obligations.some(({ kind }) => kind === "out-of-service-taint");
   const mayFence = quarantine?.notBooted && !isTainted && canBeCut(site.placeOf(machine));
-  return byHand(lookAt(machine), machine, release, ...(mayFence ? [fenceCommand(machine)] : []));
+  return manualStep("check-machine", lookAt(machine), machine, release, ...(mayFence ? [fenceCommand(machine)] : []));
 }
-
-/** Only a new installation helps, and that wipes the disk. */
-export const adviceForHalfInstalled = ({ machine, undo }: Obligation): Advice =>
-  byHand(`Check that nothing on the system disk of ${machine} is needed: only a rebuild brings it back`, machine, { text: undo });
 
 /** How to remove what runs have left on a machine that is meant to serve. */
 export function adviceForMarks(machine: string, obligations: readonly Obligation[], site: SiteRecords): Advice {
   const find = (mark: Obligation["kind"]) => obligations.find(({ kind }) => kind === mark);
-  const half = find("half-installed");
-  if (half) return adviceForHalfInstalled(half);
   const place = site.placeOf(machine);
   const undos = obligations.map(({ undo }) => ({ text: undo }));
   const first = (...commands: Command[]): Advice => ({ commands: [...commands, ...undos] });
@@ -69,46 +69,25 @@ export function adviceForMarks(machine: string, obligations: readonly Obligation
     // Only a restart shows which version the machine starts. One that is not Ready can be neither drained nor asked to shut down.
     if (isReady) return first(place?.bmc ? lightsout("power cycle", machine) : program("talosctl", "-n", machine, "reboot"));
     if (canBeCut(place)) return first(lightsout("power cycle", machine, "--hard"));
-    return byHand(`Power-cycle ${machine} manually`, machine, powerOn);
+    return manualStep("power-cycle", `Power-cycle ${machine} manually`, machine, powerOn);
   }
   const remedy = find("no-gpu-pods") ? lightsout("gpus repair", machine) : powerOn;
   // Both wait for a Ready Node. Why it is not Ready has an entry of its own.
   return isReady ? first(remedy) : first(lightsout("why", machine), remedy);
 }
 
-/** A recovery is offered only if another one would not end as the last did. */
-export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): Advice {
-  const [recover, why] = [lightsout("recover", machine), lightsout("why", machine)];
-  const { bmc, mains } = site.placeOf(machine) ?? {};
-  const held = adviceForHold(machine, site);
-  if (held) return held;
-  if (!bmc && !mains)
-    return byHand(
-      `Unplug ${machine}: it has no BMC or outlet that Lightsout can control`,
-      machine,
-      lightsout("attest", machine, "off", "--reason", "it is unplugged"),
-    );
-  if (site.isObserved?.(machine) || last?.status === "observed")
-    return byHand(
-      `Power-cycle ${machine} manually: Lightsout is in observe mode for this machine`,
-      machine,
-      lightsout("trust", machine, "ask"),
-    );
-  if (!last || last.status === "denied") return { commands: [recover, why] };
-  return byHand(
-    last.status === "refused" ? `Fix the condition that blocked the recovery of ${machine}` : lookAt(machine),
-    machine,
-    recover,
-  );
-}
-
 /** Only whoever has set a hold knows whether it may end. */
-function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice | undefined {
+export function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice | undefined {
   const place = placeOf(machine);
   const [hold] = place ? holdsCovering(holds, { name: machine, ...place }) : [];
   if (!hold) return undefined;
   const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-  return byHand(`Ask ${personText(hold.by)}, who put ${whom} on hold, whether the work is done`, machine, releaseHold(hold));
+  return manualStep(
+    "ask-holder",
+    `Ask ${personText(hold.by)}, who put ${whom} on hold, whether the work is done`,
+    machine,
+    releaseHold(hold),
+  );
 }
 
 /** The advice that comes before an order that would be refused now, or could not reach the machine. */
@@ -131,7 +110,7 @@ function adviceBefore(verb: Verb, machine: string, site: SiteRecords): Advice | 
     if (other !== undefined && hasEtcd(machine)) return byHand(`Bring ${other} back first: etcd could lose its quorum`, machine);
   }
   const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
-  return lacksBmc && !repairs ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
+  return lacksBmc && !repairs ? manualStep("check-bmc", `Check the network and the power of the BMC of ${machine}`, machine) : undefined;
 }
 
 /** The commands that act on one machine, and the event that each sends. */
@@ -156,7 +135,7 @@ export function withObstacles(problem: Problem, site: SiteRecords, refused?: Rea
   if (!isAction(command) || command.target === undefined || !eventOf[command.verb]) return problem;
   const { target: machine, verb } = command;
   const first = adviceBefore(verb, machine, site);
-  if (first) return { ...problem, ...first, commands: [...first.commands, ...problem.commands] };
+  if (first) return withAdvice(problem, withCommands(first, ...problem.commands));
   const last = refused?.get(machine)?.find(({ event }) => builtinTypeOf(event) === eventOf[verb]);
   return afterRefusal(problem, last);
 }

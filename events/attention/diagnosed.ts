@@ -4,7 +4,7 @@
 import { type Command, isCommand, lightsout } from "../problems/command.ts";
 import { traitsOf } from "../problems/kinds.ts";
 import { type Problem, problemId } from "../problems/problem.ts";
-import type { Advice } from "../problems/suggestion.ts";
+import { type Advice, needsPerson, withAdvice, withCommands } from "../problems/suggestion.ts";
 import { listed } from "../util/text/words.ts";
 
 /** Why one machine does not serve, as far as the merge must know. */
@@ -36,6 +36,8 @@ export interface DiagnosedMachine {
   readonly isOverdue: boolean;
   /** It is urgent even if other machines do this one's work. */
   readonly isUrgent: boolean;
+  /** The machine responds, so its recovery only waits. */
+  readonly isBeyondRecovery: boolean;
   readonly isHeld: boolean;
   readonly isQuarantined: boolean;
   /** Whether it gets a problem of its own if no other covers it. */
@@ -62,7 +64,8 @@ const maxCauses = 3;
 const namesOf = (group: Group): string[] => group.map(({ machine }) => machine);
 const isOnlyDown = ({ kind }: DiagnosedMachine): boolean => kind === "down";
 const isForRepair = ({ fix }: DiagnosedMachine): boolean => fix === "repair" || fix === "repair-blocked";
-const awaitsInstall = ({ advice, machine }: DiagnosedMachine): boolean => isCommand(advice.commands[0], "install", machine);
+/** Whether the machine is new, and needs only its installation. */
+export const awaitsInstall = ({ advice, machine }: DiagnosedMachine): boolean => isCommand(advice.commands[0], "install", machine);
 /** A machine that never had a Node has no pods. */
 const strandsPods = ({ is, node }: DiagnosedMachine): boolean => node === "not-ready" && is !== "intermittent";
 
@@ -75,11 +78,14 @@ function coveredBy({ kind, machines, severity }: Coverage, diagnoses: Diagnoses)
   return covers === "any-diagnosis" ? all : all.filter(({ is }) => is === covers);
 }
 
-/** Whether the diagnosis is certain enough to show, and says more than the problem. */
+/** Whether the diagnosis is certain enough to show. */
+export const isCertain = (one: DiagnosedMachine): boolean => one.isLasting || one.isExamined || one.isOverdue;
+
+/** Whether the diagnosis is certain, and says more than the problem. */
 function addsTo({ kind }: Coverage, one: DiagnosedMachine): boolean {
   const { isWait, omits } = traitsOf(kind);
   const isSaid = isOnlyDown(one) && !isWait && omits !== "down" && !(omits === "off" && one.is === "off");
-  return !isSaid && (one.isLasting || one.isExamined || one.isOverdue);
+  return !isSaid && isCertain(one);
 }
 
 /** The machines whose causes are added to the problem, by cause. A cause that does not fit gets a problem of its own. */
@@ -96,11 +102,15 @@ export function withDiagnoses(problem: Problem, diagnoses: Diagnoses): MergedPro
     return withoutRestarts(withPowerOnLater(problem, diagnoses), diagnoses);
   const [first] = covered;
   if (first && problem.kind === "off" && covered.length === problem.machines.length && covered.every(awaitsInstall))
-    return { ...problem, severity: "normal", what: `${listed(problem.machines)}: off, and not in the cluster yet`, ...first.advice };
+    return {
+      ...withAdvice(problem, first.advice),
+      severity: "normal",
+      what: `${listed(problem.machines)}: off, and not in the cluster yet`,
+    };
   const causes = causesIn(problem, covered);
   const only = problem.machines.length === 1 ? covered[0] : undefined;
   const explained = withCauses(problem, causes, only);
-  const advised = only && causes.length > 0 ? withAdviceOf(only, explained) : explained;
+  const advised = only && causes.length > 0 ? withNextStep(only, explained) : explained;
   const urgent = inheritsUrgency ? causes.flat().filter((one) => !isOnlyDown(one) && strandsPods(one)) : [];
   return { ...withoutRestarts(advised, diagnoses), urgentFor: namesOf(urgent) };
 }
@@ -118,15 +128,19 @@ function withCauses(problem: Problem, causes: readonly Group[], only: DiagnosedM
 }
 
 /** The next step for a single machine follows its cause, unless a run waits. */
-function withAdviceOf(one: DiagnosedMachine, problem: Problem): Problem {
-  if (one.isHeld) return problem;
-  if (traitsOf(problem.kind).isWait) return { ...problem, commands: [...problem.commands, ...one.advice.commands] };
+function withNextStep(one: DiagnosedMachine, problem: Problem): Problem {
+  const { hasNextAction, isWait } = traitsOf(problem.kind);
+  if (hasNextAction || one.isHeld) return problem;
+  return isWait ? { ...problem, commands: [...problem.commands, ...one.advice.commands] } : withAdviceOf(one, problem);
+}
+
+/** Puts the advice for a machine's cause before other advice. */
+export function withAdviceOf<Advised extends Advice>(one: DiagnosedMachine, advice: Advised): Advised {
   // A quarantine must be released first, and its own advice says when.
-  if (one.isQuarantined && one.fix !== "manual") return problem;
-  const { hands: _, ...rest } = problem;
+  if (one.isQuarantined && one.fix !== "manual") return advice;
   // A recovery refuses a machine that answers.
-  const others = problem.commands.filter((command) => !(isForRepair(one) && isCommand(command, "recover", one.machine)));
-  return { ...rest, ...one.advice, commands: [...one.advice.commands, ...others] };
+  const others = advice.commands.filter((command) => !(isForRepair(one) && isCommand(command, "recover", one.machine)));
+  return withAdvice(advice, withCommands(one.advice, ...others));
 }
 
 /** `power on` finishes leftover work only on a machine that serves, and would take over the repair that gets it there. */
@@ -178,7 +192,7 @@ export function uncoveredProblems(
 
 function problemOf(subject: string, unsorted: Group): MergedProblem | undefined {
   const group = unsorted.toSorted((one, other) => (one.machine < other.machine ? -1 : 1));
-  const [first] = group;
+  const first = group.find(({ advice }) => needsPerson(advice)) ?? group[0];
   if (!first) return undefined;
   const isAlone = group.length === 1;
   const state = first.kind === "sick" ? "unhealthy" : "down";

@@ -1,29 +1,32 @@
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
+import { withCommands } from "../problems/suggestion.ts";
 import type { Obligation } from "../runs/journal.ts";
-import type { RunSummary } from "../runs/runs.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../state/ledger.ts";
 import { dayMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
-import { adviceForHalfInstalled, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
+import { adviceForMarks, byHand } from "./advice.ts";
+import { hasBmcAndOutlets } from "./devices.ts";
 import { leftOffByFunctions } from "./left-off.ts";
 import { lostMachines } from "./lost.ts";
+import { handlingRun, isStoppedMidway } from "./machine-runs.ts";
+import { manualFences } from "./manual-fences.ts";
+import { nextAction, nextActionOfGroup } from "./next-action.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
-import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
+import { silentBmcs } from "./silent.ts";
 import { groupByPlace, isDown, isMissed, isOff, mayLackPower, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
 export function problemsOfMachines(site: SiteRecords): Problem[] {
-  const busy = new Set(site.runs.filter((run) => isHandling(run, site)).map(({ key }) => key));
   const unattended = (machine: string) => {
     const entry = site.ledger.get(machine);
-    return isDown(machine, site) && !busy.has(machine) && !entry?.quarantine && !entry?.oldEtcd;
+    return isDown(machine, site) && !handlingRun(machine, site) && !entry?.quarantine && !entry?.oldEtcd;
   };
   const stopped = new Set(site.runs.filter((run) => isStoppedMidway(run, site)).map(({ key }) => key));
-  return [
+  const problems = [
     ...quarantined(site),
     ...withOldEtcd(site),
     ...removedAsleep(site),
@@ -39,21 +42,8 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...runningAgain(site),
     ...halfInstalled(site),
   ];
+  return [...manualFences(site, problems), ...problems];
 }
-
-/**
- * Whether the run handles its machine: it is a recovery, or it is working on the machine now. A run that waits for a person has an
- * entry of its own.
- */
-function isHandling({ event, function: name, key, status, switched }: RunSummary, { isObserved, specs }: SiteRecords): boolean {
-  // With trust `observe` a recovery does nothing, unless it began before the trust was lowered.
-  if (isRecovery(builtinTypeOf(event))) return switched !== undefined || !isObserved?.(key);
-  return status !== "asking" && status !== "parked" && specs.some(({ aim, id }) => id === name && aim !== undefined);
-}
-
-/** Whether the run waits for a person and may have switched its machine off. Its own entry has the commands: orders wait behind it. */
-const isStoppedMidway = ({ function: name, obligations = [], status }: RunSummary, { specs }: SiteRecords): boolean =>
-  (status === "parked" || (status === "asking" && obligations.length > 0)) && specs.some(({ aim, id }) => id === name && aim !== undefined);
 
 const quarantined = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap((entry) => {
@@ -66,7 +56,7 @@ const quarantined = (site: SiteRecords): Problem[] =>
       severity: isMissed(machine, site) || mayLackPower(machine, entry.left?.obligations, site) ? "urgent" : "normal",
       what: `${machine} is quarantined: ${quarantine.reason}`,
       machines: [machine],
-      ...adviceForQuarantine(entry, site),
+      ...nextAction(machine, site),
       since: quarantine.since,
     };
   });
@@ -177,7 +167,7 @@ const marked = (site: SiteRecords): Problem[] =>
     const bmcLacksMains = obligations.some(({ kind }) => kind === "no-mains") && hasBmcAndOutlets(machine, site);
     if (want === "off" && !bmcLacksMains) return [];
     const half = obligations.find(({ kind }) => kind === "half-installed");
-    const advice = adviceForMarks(machine, obligations, site);
+    const cleanup = half ? [] : adviceForMarks(machine, obligations, site).commands;
     return {
       kind: "left",
       subject: machine,
@@ -185,8 +175,7 @@ const marked = (site: SiteRecords): Problem[] =>
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} ended before it could clean up`,
       machines: [machine],
-      ...advice,
-      commands: [...advice.commands, lightsout("show", run)],
+      ...withCommands(nextAction(machine, site), ...cleanup, lightsout("show", run)),
     };
   });
 
@@ -222,7 +211,7 @@ const halfInstalled = (site: SiteRecords): Problem[] =>
       severity: "urgent" as const,
       what: `${machine} is still half installed, and a restart may not bring it back`,
       machines: [machine],
-      ...adviceForHalfInstalled(half),
+      ...nextAction(machine, site),
       afterMs: patienceMs,
     };
   });
@@ -241,23 +230,15 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
     severity: severityOfDown(found.machines, site),
     what: `${who} off: a Lightsout run powered ${plural(found.machines.length, "it", "them")} off and then ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
-    // With trust `observe`, Lightsout does not even carry out what a person requests.
-    ...(run.ended === "observed"
-      ? byHand(
-          `Power on ${machine} manually: Lightsout is in observe mode for this machine`,
-          machine,
-          lightsout("trust", machine, "ask"),
-          lightsout("power on", machine),
-        )
-      : { commands: [lightsout("power on", machine), lightsout("power off", machine), lightsout("show", run.run)] }),
+    ...withCommands(nextActionOfGroup(found.machines, site), lightsout("show", run.run)),
   }));
-  const theirs = groupByPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
+  const theirs = groupByPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { unproven }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} ${unproven ? "unresponsive or off" : "off"}, but nobody requested it: someone may be working on the hardware`,
     // A machine that restarts is silent too.
     ...(unproven && { afterMs: patienceMs }),
-    commands: [lightsout("power on", machine), lightsout("power off", machine)],
+    ...nextActionOfGroup(found.machines, site),
   }));
   return [...ours, ...theirs];
 }
@@ -265,19 +246,19 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
 export function lostControlPlanes(site: SiteRecords, others: readonly Problem[]): Problem[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(builtinTypeOf(event)) && site.placeOf(key)?.role === "control-plane");
-  return recoveries.flatMap(({ key: machine, reason, run, status, switched }): Problem | [] => {
+  return recoveries.flatMap(({ key: machine, reason, status, switched }): Problem | [] => {
     const severity = severityOfDown([machine], site);
     const namesIt = (other: Pick<Problem, "severity" | "machines">) =>
       [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
     if (!site.incidents.has(machine) || [...others, ...site.raised].some(namesIt)) return [];
-    const about = { severity, machines: [machine], afterMs: 2 * 60_000 };
-    const show = lightsout("show", run);
-    // The recovery may wait for the cluster's API, which may need this control plane.
+    const about = { subject: machine, severity, machines: [machine], ...nextAction(machine, site), afterMs: 2 * 60_000 };
     if (status === "waiting" && !switched && isOff(machine, site)) {
       const what = `The control plane ${machine} is off, and its recovery is waiting. Check that nobody is working on it`;
-      return { ...about, kind: "off", subject: machine, what, why: reason, commands: [lightsout("power on", machine), show] };
+      return { ...about, kind: "off", what, why: reason };
     }
-    const what = `The control plane ${machine} stopped responding, and its recovery has started`;
-    return { ...about, kind: "control-plane", subject: machine, what, commands: [show] };
+    const state = site.diagnoses?.get(machine)?.isBeyondRecovery
+      ? "is unhealthy. It still responds, so its recovery will not restart it"
+      : "stopped responding, and its recovery has started";
+    return { ...about, kind: "control-plane", what: `The control plane ${machine} ${state}` };
   });
 }

@@ -1,8 +1,10 @@
 import { traitsOf } from "../problems/kinds.ts";
 import { type Problem, severities } from "../problems/problem.ts";
+import { withAdvice } from "../problems/suggestion.ts";
 import type { RunSummary } from "../runs/runs.ts";
 import { withObstacles } from "./advice.ts";
 import { type Coverage, type Diagnoses, type MergedProblem, uncoveredProblems, withDiagnoses } from "./diagnosed.ts";
+import { nextActionOfGroup } from "./next-action.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** Everything that is known at one moment. */
@@ -35,7 +37,9 @@ export function mergeProblems({ diagnoses, pending, plain, site, ...input }: Mer
   const due = input.due.filter((problem) => !isSymptom(problem));
   const refused = Map.groupBy(input.refused, ({ key }) => key);
   const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
-  const uncovered = uncoveredProblems(diagnoses, { due, pending, plain });
+  const uncovered = uncoveredProblems(diagnoses, { due, pending, plain }).map((problem) =>
+    site ? withAdvice(problem, nextActionOfGroup(problem.machines, site)) : problem,
+  );
   return {
     reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(withAsked(problem), diagnoses))])),
     diagnosed: uncovered.filter((problem) => !isSymptom(problem)).map(advise),

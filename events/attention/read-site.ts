@@ -59,6 +59,7 @@ export async function readSite(
     specs,
     placeOf,
     raised,
+    paused: new Set(raised.flatMap(({ kind, machines }) => (kind === "storm" ? machines : []))),
     restored: restored(),
     ...activeSettings(settings, now, clock),
   };

@@ -5,32 +5,14 @@ import { lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { failedRevival } from "../state/ledger.ts";
+import { listed } from "../util/text/words.ts";
+import { manualStep } from "./advice.ts";
+import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
+import { hasManualFence, isOperatorFencing } from "./manual-fences.ts";
+import { nextAction } from "./next-action.ts";
 import { groupByPlace, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 type Silent = PowerFailure & { readonly machine: string; readonly since: string };
-
-/** How each cause is named and fixed. `devices` is "its BMC", "their outlets" and so on. */
-const causes = {
-  silence: (devices: string) => ({ seen: `no response from ${devices}`, hands: `Check the network and the power of ${devices}` }),
-  error: (devices: string) => ({ seen: `${devices} returned only errors`, hands: `Check the settings and the state of ${devices}` }),
-  login: (devices: string) => ({
-    seen: `${devices} rejected the login`,
-    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout. A BMC password file is reread automatically`,
-  }),
-  certificate: (devices: string) => ({
-    seen: `the certificate of ${devices} has changed or is not trusted`,
-    hands: `Verify the new certificate of ${devices}, then set tls.pin or tls.ca in lightsout.yaml. After a new mainboard, use lightsout replace`,
-  }),
-};
-
-/** The device works, and Lightsout's settings for it are wrong. */
-const isRejected = ({ cause }: Silent): boolean => cause === "login" || cause === "certificate";
-
-/** Whether the machine has a BMC that can switch it off, and outlets that can revive that BMC. */
-export function hasBmcAndOutlets(machine: string, { placeOf }: SiteRecords): boolean {
-  const { bmc, mains } = placeOf(machine) ?? {};
-  return bmc !== undefined && bmc.can?.includes("off") !== false && mains !== undefined;
-}
 
 /** BMCs that cannot be read, and the outlets of machines that have no BMC. */
 export function silentBmcs(site: SiteRecords): Problem[] {
@@ -38,6 +20,7 @@ export function silentBmcs(site: SiteRecords): Problem[] {
   const kindOf = (one: Silent) => {
     const { machine } = one;
     const { bmc, mains } = site.placeOf(machine) ?? {};
+    if (isOperatorFencing(machine, site)) return "nothing";
     if (!bmc) return mains ? "outlets" : "nothing";
     if (isRejected(one)) return "bmc";
     if (mains && site.runs.some(({ event, key }) => key === machine && builtinTypeOf(event) === reviveRequested.type)) return "nothing";
@@ -65,20 +48,22 @@ function unanswered(
   // Several BMCs that fall silent together have lost their network, and cutting their mains does not help.
   const revive = (first: Silent, { length }: readonly string[]) =>
     length === 1 && !isRejected(first) && hasBmcAndOutlets(first.machine, site) ? [lightsout("revive", first.machine)] : [];
-  const describe = ({ cause }: Silent, { length }: readonly string[]) => causes[cause ?? "silence"](length === 1 ? its : their);
+  const describe = (first: Silent, { length }: readonly string[]) => describeFailure(first, length === 1 ? its : their);
   return [
     ...groupByCause(`${kind}-lost` as const, stuck, site).map(({ first, who, ...found }) => {
       const run = recoveryOf(found.machines);
+      const why = run ? `${first.why}. ${run.function} of ${run.key} (run ${run.run}) is waiting` : first.why;
+      const { obstacle, pods = [] } = site.incidents.get(first.machine)?.manualFence ?? {};
       const { hands, seen } = describe(first, found.machines);
-      const revival = revive(first, found.machines);
       return {
         ...found,
         severity: severityOfDown(found.machines, site),
         what: `${who} down and cannot be recovered: ${seen}`,
-        why: run ? `${first.why}. ${run.function} of ${run.key} (run ${run.run}) is waiting` : first.why,
-        ...(revival.length === 0 && { hands }),
-        commands: [...revival, lightsout("why", found.machines[0]), lightsout("doctor")],
-        afterMs: patienceMs,
+        why: obstacle !== undefined && pods.length > 0 ? `Cannot free ${listed(pods)} now: ${obstacle}. ${why}` : why,
+        ...(found.machines.length === 1
+          ? nextAction(first.machine, site)
+          : manualStep("check-bmc", hands, first.machine, lightsout("doctor"))),
+        afterMs: found.machines.some((machine) => hasManualFence(machine, site)) ? 0 : patienceMs,
       };
     }),
     ...groupByCause(kind, others, site).map(({ first, who, ...found }) => {
@@ -89,6 +74,7 @@ function unanswered(
         what: `${who} not protected by automatic recovery: ${seen}`,
         why: first.why,
         hands,
+        manual: { code: "check-bmc" as const, machine: first.machine },
         commands: [lightsout("doctor"), ...revive(first, found.machines)],
         afterMs: patienceMs,
       };
@@ -121,6 +107,7 @@ function failedRevivalProblem({ machine, since, why }: Silent, site: SiteRecords
     why,
     machines: [machine],
     hands: `Check the network and power cables of ${machine}, or have its BMC replaced`,
+    manual: { code: "check-bmc", machine },
     commands: [lightsout("show", run), lightsout("doctor")],
     since,
     // A BMC needs minutes to start.

@@ -9,6 +9,7 @@ import type { Incident } from "../state/incidents.ts";
 import { isAsleep, type LedgerEntry, standingCut } from "../state/ledger.ts";
 import { type Hold, holdsCovering } from "../state/settings.ts";
 import type { Restored } from "../store/restored.ts";
+import type { Diagnoses } from "./diagnosed.ts";
 
 /** Something that needs a person after it has lasted for a while. */
 export interface Found extends NewEntry {
@@ -57,6 +58,10 @@ export interface SiteRecords {
   readonly restored?: Restored | undefined;
   /** Machines whose work is done by others while they are down. */
   readonly covered?: ReadonlySet<string>;
+  /** Absent while they cannot be known. */
+  readonly diagnoses?: Diagnoses | undefined;
+  /** Machines whose automatic recovery a mass failure has paused. */
+  readonly paused?: ReadonlySet<string>;
   readonly specs: readonly Pick<FunctionSpec, "id" | "aim" | "own">[];
   /** Entries that other parts of Lightsout have added to the list. */
   readonly raised: readonly AttentionEntry[];
@@ -118,7 +123,8 @@ export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(
 export const severityOfDown = (machines: readonly string[], site: SiteRecords): "normal" | "urgent" =>
   machines.every((machine) => isCovered(machine, site) || isHeld(machine, site)) ? "normal" : "urgent";
 
-function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
+/** Whether a hold covers the machine. */
+export function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
   const place = placeOf(machine);
   return place !== undefined && holdsCovering(holds, { name: machine, ...place }).length > 0;
 }

@@ -24,6 +24,8 @@ export interface KindTraits<Kind extends string = ProblemKind> {
   readonly inheritsUrgency?: true;
   /** The work that `power on` finishes once the machine serves. */
   readonly unfinished?: "cleanup" | "request";
+  /** Its advice comes from `nextAction`, which has already considered the diagnosis. */
+  readonly hasNextAction?: true;
   /** It says what a run waits for, not what is wrong with the machine. Its own advice stays first. */
   readonly isWait?: true;
   /** It is expected after a person has said to leave the machine alone, so it does not alert that person again. */
@@ -33,15 +35,16 @@ export interface KindTraits<Kind extends string = ProblemKind> {
 }
 
 const outage = { covers: "any-diagnosis" } as const;
+const ofMachine = { ...outage, hasNextAction: true } as const;
 const wait = { ...outage, isWait: true } as const;
 
 const kinds = {
   // Machines that do not serve
-  lost: { ...outage, followsDecline: true },
-  off: { ...outage, followsDecline: true },
-  cut: { ...outage, followsDecline: true },
-  "control-plane": { ...outage, omits: "off", followsDecline: true },
-  quarantine: { ...outage, omits: "down", explains: ["check-failed"] },
+  lost: { ...ofMachine, followsDecline: true },
+  off: { ...ofMachine, followsDecline: true },
+  cut: { ...ofMachine, followsDecline: true },
+  "control-plane": { ...ofMachine, omits: "off", followsDecline: true },
+  quarantine: { ...ofMachine, omits: "down", explains: ["check-failed"] },
   "false-proof": { ...outage, explains: ["quarantine"] },
   "old-etcd": outage,
   node: outage,

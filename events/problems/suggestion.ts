@@ -43,7 +43,9 @@ const readOnlyVerbs: ReadonlySet<Verb> = new Set<Verb>([
 ]);
 
 /** Whether the command is one of Lightsout's own, and only shows something. */
-const isReadOnly = (command: Command): boolean => isAction(command) && readOnlyVerbs.has(command.verb);
+const isReadOnly = (command: Command): boolean =>
+  // Without a machine, `recover` lists the machines that are down.
+  isAction(command) && (readOnlyVerbs.has(command.verb) || (command.verb === "recover" && command.target === undefined));
 
 /** What a person should do next. */
 export interface Advice {
@@ -53,6 +55,21 @@ export interface Advice {
   readonly manual?: { readonly code: ManualCode; readonly machine: string };
   /** Without `hands`, the first command is accepted now and helps. It never wipes a disk or overrides a guard. */
   readonly commands: readonly Command[];
+}
+
+/** Whether the advice asks for more than looking. */
+export const needsPerson = ({ commands, hands }: Advice): boolean => hands !== undefined || !commands.every(isReadOnly);
+
+/** The same advice, with further commands at its end. */
+export const withCommands = (advice: Advice, ...more: readonly Command[]): Advice => ({
+  ...advice,
+  commands: [...advice.commands, ...more],
+});
+
+/** Replaces the advice of a problem. */
+export function withAdvice<Advised extends Advice>(problem: Advised, advice: Advice): Advised {
+  const { hands: _hands, manual: _manual, ...rest } = problem;
+  return { ...rest, ...advice } as Advised;
 }
 
 /** The manual step, if there is one, and then each command once. */

@@ -35,6 +35,7 @@ import { statusOf } from "../shared/fleet/status.ts";
 import { readVersions } from "../shared/probes/machine-versions.ts";
 import { apiOutageRecord, type MemberState } from "../shared/records/control-plane.ts";
 import { demandsIn } from "../shared/records/scaling.ts";
+import { readAdvice } from "./advice.ts";
 import { failoverOf } from "./failover.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { waitsInVain } from "./losses.ts";
@@ -85,15 +86,18 @@ export async function explainMachine(
   const failure = look.silent.get(name);
   const isRejected = hasClusterAccessProblem(runtime);
   const member = (await apiOutageRecord.inPicture(runtime.picture))?.members[name];
+  const listed = attention.filter(({ machines, run }) => {
+    if (run !== undefined && run === member?.proposal?.run) return true;
+    const about = runs.find(({ summary }) => summary.run === run);
+    // The attention list lags by a few seconds, so leave out the entries of runs that have finished.
+    return about ? about.summary.status !== "finished" : machines.includes(name);
+  });
+  const advice = (await readAdvice(options, [facts], listed)).get(name);
   const found: Omit<Why, "answer"> = {
     machine: name,
     now: new Date(runtime.clock.now()).toISOString(),
-    attention: attention.filter(({ machines, run }) => {
-      if (run !== undefined && run === member?.proposal?.run) return true;
-      const about = runs.find(({ summary }) => summary.run === run);
-      // The attention list lags by a few seconds, so leave out the entries of runs that have finished.
-      return about ? about.summary.status !== "finished" : machines.includes(name);
-    }),
+    attention: listed,
+    ...(advice && { advice }),
     ledger,
     ...(incident && { incident }),
     ...(silence && { silence }),
@@ -120,8 +124,7 @@ export async function explainMachine(
   const awake = await whyAwake(name, runtime.clock.now(), options.ports);
   const answer =
     answerTo(found, status) ?? silentMember(member) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery, awake);
-  const advice = found.attention[0]?.advice;
-  return { ...found, answer, ...(advice && { advice }) };
+  return { ...found, answer };
 }
 
 async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {
@@ -185,11 +188,13 @@ function foreignCordon(node: NodeView | undefined, site: string): string | undef
 }
 
 function answerTo(found: WhyFacts, status: MachineStatus): string | undefined {
-  const [waiting] = found.attention;
+  // The run itself says more than the note that a run is working on the machine.
+  const waiting = found.attention.find(({ kind, severity }) => kind !== "down" || severity !== "news");
   const silent = silenceText(found);
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
-    const next = waiting.hands ?? waiting.commands.find((command) => command !== commandText(lightsout("why", found.machine)));
+    const steps = waiting.down && found.advice ? found.advice.map(({ text }) => text) : [waiting.hands ?? [], waiting.commands].flat();
+    const next = steps.find((step) => step !== commandText(lightsout("why", found.machine)));
     return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${silent === undefined ? "" : `. ${silent}`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
   if (silent !== undefined) return silent;

@@ -20,7 +20,7 @@ const minuteMs = 60_000;
 /** A ring or an answer counts for a problem that begins or returns within this time. It allows for a clock that jumps by ten minutes. */
 const countsMs = 30 * minuteMs;
 const maxRingsPerHour = 15;
-const answers = ["approval-decided", "run-cancel-requested", "hold-requested", "freeze-requested"];
+const answers = ["approval-decided", "run-cancel-requested", "hold-requested", "freeze-requested", "off-attested"];
 /** The sources of the simulated people, and of the operator's command line. */
 const ofPeople = ["people", "lightsout/http"];
 

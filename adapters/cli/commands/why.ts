@@ -50,6 +50,16 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
   return "ok";
 }
 
+/** The manual step and the first command that changes something. The server of an earlier release sends only the diagnosis. */
+function nextSteps({ advice = [], status }: Why): string[] {
+  if (!status?.diagnosis) return [];
+  const manual = advice.find(({ is }) => is === "manual");
+  // The answers of a parked run are a choice, which its entry shows in full.
+  const command = advice.find((one) => one.is === "command" && !one.readOnly && one.action?.verb !== "resume");
+  const steps = [manual, command].flatMap((one) => one?.text ?? []);
+  return steps.length === 0 && status.diagnosis.lasting ? [nextText(status.diagnosis.next)] : steps;
+}
+
 function lines(why: Why, all: boolean): Line[] {
   const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, now, refusedBoots, runs, silent, versions, ways } =
     why;
@@ -71,7 +81,7 @@ function lines(why: Why, all: boolean): Line[] {
     ),
     ...field("diagnosis", [diagnosis && `${diagnosis.code}, since ${diagnosis.since}${unlessAbove(diagnosis.summary)}`]),
     ...field("evidence", diagnosis?.evidence.map(({ at, source, text }) => `${at} ${source}: ${text}`) ?? []),
-    ...field("next", [diagnosis?.lasting && nextText(diagnosis.next)]),
+    ...field("next", nextSteps(why)),
     ...field("frozen", [frozen]),
     ...field("quarantine", [ledger.quarantine && `${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`]),
     ...field("hold", holds),

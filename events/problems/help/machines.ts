@@ -3,12 +3,17 @@ import { type HelpByKind, step } from "./entry.ts";
 /** Machines that are down or unhealthy. */
 export const machineHelp = {
   lost: {
-    meaning: "The machine stopped responding, and no recovery is running.",
+    meaning: "The machine stopped responding, and no recovery is running, or its recovery cannot cut the power.",
     causes: "A recovery failed, or was declined or refused. Or the machine is in observe mode, or has no BMC or outlet.",
     steps: [
       step("See how the last recovery ended", "lightsout why <machine>"),
       step("Check the console for a boot or hardware error", "lightsout console <machine>"),
       step("Fix the cause, then try again. In observe mode, power-cycle the machine yourself", "lightsout recover <machine>"),
+      step(
+        "If the message asks you to unplug the machine, do so and confirm it. That frees its pods and volumes",
+        'lightsout attest <machine> off --reason "it is unplugged"',
+      ),
+      step("After you confirm, leave it unplugged until you are told that you may plug it in"),
     ],
   },
   off: {
@@ -42,6 +47,7 @@ export const machineHelp = {
     causes: "A crash, a hang, or a power or network failure.",
     steps: [
       step("Follow the recovery", "lightsout show <run> --follow"),
+      step("If Talos still responds, the recovery will not restart the machine. Repair it instead", "lightsout repair <machine>"),
       step("Do not restart other control planes until this one is back"),
     ],
   },
@@ -50,7 +56,11 @@ export const machineHelp = {
     causes: "The machine did not come back after a restart, failed a check, or does not match its identity in lightsout.yaml.",
     steps: [
       step("Read the reason, and fix it", "lightsout why <machine>"),
-      step("End the quarantine", "lightsout release <machine>"),
+      step(
+        "If a failed rebuild has left it half installed, rebuild it again. That also ends the quarantine",
+        "lightsout rebuild <machine>",
+      ),
+      step("Otherwise, end the quarantine", "lightsout release <machine>"),
       step("If the machine is still off or cordoned, return it to service", "lightsout power on <machine>"),
     ],
     notes: [
@@ -109,7 +119,10 @@ export const machineHelp = {
       step("See what the machines have in common, and check that first", "lightsout recover"),
       step("If a machine really is hung, recover it despite the pause", "lightsout recover <machine>"),
     ],
-    notes: ["Automatic recovery resumes after the mass failure has ended and a cooldown has passed."],
+    notes: [
+      "Automatic recovery resumes after the mass failure has ended and a cooldown has passed.",
+      "During the cooldown, the problem names the machines that are still down.",
+    ],
   },
   down: {
     meaning: "The machine should be in service, but is off, is not responding or has no Node.",
@@ -118,6 +131,7 @@ export const machineHelp = {
       step("Read the diagnosis, and follow its next step", "lightsout why <machine>"),
       step("Watch the machine boot", "lightsout console <machine>"),
     ],
+    notes: ["A machine that was reported as down stays listed here between two runs, and while a run brings it back."],
   },
   sick: {
     meaning: "The machine is unhealthy, and Lightsout has diagnosed a cause. Machines with the same cause share one problem.",

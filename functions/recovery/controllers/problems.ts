@@ -1,13 +1,13 @@
 import { cordonedByUs, hasEvictionCordon, isForgotten, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
   type Advice,
-  byHand,
   createSeenHealthy,
   filterAsync,
   forgetMarks,
   groupByPlace,
   type LedgerEntry,
   lightsout,
+  manualStep,
   offSince,
   type Place,
   type Problem,
@@ -168,7 +168,7 @@ export function findInCluster({
   const adviceFor = (machine: string, remedy: Verb): Advice => {
     const { bmc, mains } = placeOf(machine) ?? {};
     const retire = lightsout("retire", machine);
-    if (!bmc && !mains) return byHand(`Power-cycle ${machine} manually`, machine, retire);
+    if (!bmc && !mains) return manualStep("power-cycle", `Power-cycle ${machine} manually`, machine, retire);
     return { commands: [lightsout(remedy, machine), lightsout("why", machine), retire] };
   };
   const findOverlookedNow = async (picture: Picture) => {

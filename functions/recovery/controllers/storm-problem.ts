@@ -1,4 +1,16 @@
-import { bucketCopy, lightsout, listed, type Problem, type RuntimeContext, type Storm } from "#events";
+import {
+  bucketCopy,
+  lightsout,
+  listed,
+  needsPerson,
+  nextAction,
+  nextActionOfGroup,
+  type Problem,
+  plural,
+  type RuntimeContext,
+  type SiteRecords,
+  type Storm,
+} from "#events";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../../shared/rules/storms.ts";
 
@@ -9,32 +21,36 @@ export async function stormProblem(
   { calm, group }: Storm,
   outage: Outage,
   limits: StormLimits,
+  site: SiteRecords,
   { picture }: Pick<RuntimeContext, "picture">,
 ): Promise<Problem> {
   const within = ({ domains }: Outage["lost"][number]): boolean => group === fleet || domains.includes(group);
-  const lost = lostTogetherIn(group, outage, limits);
+  // The cooldown pauses the recovery of every machine in the group, whenever that machine failed.
+  const lost = calm === undefined ? lostTogetherIn(group, outage, limits) : outage.lost.filter(within);
   const machines = lost.map(({ name }) => name);
   const shared = inCommon({ lost, meant: outage.meant }).map(
     (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
   );
-  const forFirst = machines
-    .slice(0, 1)
-    .flatMap((name) => [lightsout("recover", name), lightsout("hold", name, "--reason", "out of service")]);
+  const records = { ...site, paused: new Set(machines) };
+  const first = machines.find((name) => needsPerson(nextAction(name, records)));
+  const advice = nextActionOfGroup(machines, records);
+  // The shared cause comes before manual work on one machine, and before the commands that must follow such work.
+  const next = advice.hands === undefined ? advice.commands.slice(0, 1) : [lightsout("why", first)];
+  const hold = first === undefined ? [] : [lightsout("hold", first, "--reason", "out of service")];
   const storm = {
     kind: "storm",
     subject: group,
     severity: "urgent",
     machines,
     ...(shared.length > 0 && { why: shared.join("; ") }),
-    commands: [lightsout("recover"), ...forFirst],
+    commands: [lightsout("recover"), ...next, ...hold],
   } as const;
   if (calm !== undefined) {
     const until = new Date(Date.parse(calm) + limits.cooldownMs).toISOString();
-    return {
-      ...storm,
-      severity: "normal",
-      what: `Too many machines in ${group} stopped responding at once. Recovery is paused until ${until}`,
-    };
+    const pause = `Too many machines in ${group} stopped responding at once. Recovery is paused until ${until}`;
+    if (machines.length === 0) return { ...storm, severity: "normal", what: pause };
+    const what = `${listed(machines)} ${plural(machines.length, "is", "are")} still down. ${pause}`;
+    return { ...storm, ...advice, severity: first === undefined ? "normal" : "urgent", what };
   }
 
   const count = `${lost.length} of ${outage.meant.filter(within).length} machines in ${group}`;

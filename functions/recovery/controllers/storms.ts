@@ -1,6 +1,6 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
-import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, resyncMs, type Storm } from "#events";
+import { finderOf, type Inventory } from "#adapters/inventory/port.ts";
+import { type Controller, createStorms, problemId, type RuntimeContext, readSite, renderProblem, resyncMs, type Storm } from "#events";
 import { blackoutRecord } from "../../shared/records/blackout.ts";
 import { fleet, nextStorms, type StormLimits, stormsIn } from "../../shared/rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
@@ -28,9 +28,10 @@ export function stormsController(options: {
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {
-    const outage = areSeveralUnknown(nodes)
-      ? await readCutOff(nodes, await fromPicture(runtime, inventory), limits)
-      : { meant: [], lost: [] };
+    const outage =
+      areSeveralUnknown(nodes) || (mayHoldStorms && nodes.some(({ ready }) => ready === "unknown"))
+        ? await readCutOff(nodes, await fromPicture(runtime, inventory), limits)
+        : { meant: [], lost: [] };
     const seen = stormsIn(outage, limits);
     if (seen.length === 0 && !mayHoldStorms) return;
     const before = await storms.all();
@@ -44,7 +45,10 @@ export function stormsController(options: {
     // Report the mass failures before storing them: if this instance dies in between, another instance reports them again.
     const reported = reportedOf(after);
     for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
-    for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, runtime)));
+    if (reported.length > 0) {
+      const site = await readSite(runtime, finderOf(inventory), [], nodes);
+      for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, site, runtime)));
+    }
     mayHoldStorms = (await storms.change(next)).length > 0;
   };
 

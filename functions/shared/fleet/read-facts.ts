@@ -90,6 +90,7 @@ export async function readFacts(
       entry,
       power,
       asked: isAttested ? "off" : undefined,
+      isAttested: Boolean(isAttested),
       cluster,
       node,
       load: load?.nodes.get(machine.node),

@@ -9,8 +9,11 @@ import {
   type Hold,
   type Incident,
   isRecovery,
+  isRestarting,
   type LedgerEntry,
+  leaveOffText,
   type MachineGpus,
+  manualFenceText,
   type Obligation,
   openFaults,
   type PowerSeen,
@@ -22,7 +25,7 @@ import { judgeFault, needsRepair } from "../rules/gpus/gpu-verdict.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
-export interface MachineFacts extends Pick<Symptoms, "baseline" | "repairs" | "hasTalos"> {
+export interface MachineFacts extends Pick<Symptoms, "baseline" | "isAttested" | "repairs" | "hasTalos"> {
   readonly now: number;
   readonly machine: Machine;
   readonly entry: LedgerEntry;
@@ -86,7 +89,15 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
     barred: facts.entry.quarantine ? "quarantined" : facts.hold ? "held" : facts.restraint,
     run: facts.run?.run,
     isRecovering: isRecovering(facts),
+    isRestarting: facts.run !== undefined && isRestarting(facts.run),
+    isAttested: facts.isAttested === true,
+    manualStep: manualStepOf(facts),
   };
+}
+
+function manualStepOf({ incident, isAttested, machine: { name } }: MachineFacts): string | undefined {
+  if (incident?.manualFence) return manualFenceText(name, incident.manualFence).manual;
+  return isAttested ? leaveOffText(name) : undefined;
 }
 
 type Rule = (facts: MachineFacts, seen: Pick<MachineStatus, "node" | "power">) => boolean;

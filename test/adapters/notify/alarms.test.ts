@@ -50,13 +50,13 @@ describe("somebody is woken", () => {
     expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
   });
 
-  test("when a second machine of an answered message becomes urgent", async () => {
+  test("when a second machine becomes urgent after the first was answered", async () => {
     const { phones, raise } = await startPeople({ yaml });
     await raise("lost/1", { machines });
     await raise("lost/3", { machines: ["worker-3"], severity: "normal" });
     await phones.press("sam", phones.of("sam")[0], "I am on it");
     await raise("lost/3", { machines: ["worker-3"] });
-    expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
+    expect(phones.of("sam")).toMatchObject([{ machines }, { severity: "urgent", machines: ["worker-3"] }]);
   });
 
   test("after the first person has slept for 15 minutes, also if the matter has grown meanwhile", async () => {
@@ -239,7 +239,7 @@ test("a matter that is not urgent goes to the next person if nobody in notify.no
 
 test("a button that has just begun to cover a second question approves nothing", async () => {
   const { lose, pass, phones, raise, world } = await startPeople({ config: { machines: configOf({ machines: 25 }).machines } });
-  await raise("dust", { machines: ["worker-1", "worker-8"], severity: "normal" });
+  await raise("fire", { machines: ["worker-1", "worker-8"] });
   await lose();
   world.machine("worker-8").hang();
   const shown = () => phones.of("sam").at(-1);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { commandText, lightsout } from "#events";
-import { adviceForLoss, adviceForQuarantine, withObstacles } from "#events/attention/advice.ts";
+import { adviceForQuarantine, withObstacles } from "#events/attention/advice.ts";
 
 const siteWith = ({ entry = {}, isLost = false, power = {}, place = {}, isReady = false, holds = [] } = {}) => ({
   ledger: new Map([["w", { machine: "w", ...entry }]]),
@@ -26,16 +26,6 @@ test.for([
   const advice = withObstacles({ commands: [lightsout(verb, "w")] }, siteWith(site));
   expect(firstOf(advice)).toEqual(expected);
   expect(textsOf(advice)).toContain(`lightsout ${verb} w`);
-});
-
-test.for([
-  [undefined, ["lightsout recover w", false]],
-  ["denied", ["lightsout recover w", false]],
-  ["failed", [why, true]],
-  ["refused", [why, true]],
-  ["observed", [why, true]],
-])("a recovery comes first only if it can end otherwise than the last, which ended %s", ([status, expected]) => {
-  expect(firstOf(adviceForLoss({ machine: "w", last: status && { status } }, siteWith()))).toEqual(expected);
 });
 
 test("the repair of a control plane waits for another that is lost", () => {

@@ -21,6 +21,7 @@ test("an entry offers each command once, also if a run has stored it as text", (
     id: "left/w",
     commands: ["lightsout power on w"],
     actions: [{ verb: "power on", target: "w" }],
+    advice: [{ is: "command", text: "lightsout power on w", action: { verb: "power on", target: "w" } }],
     help: "lightsout help problem left",
   });
 });

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { lightsout, renderProblem } from "#events";
+import { lightsout, nextActionOfGroup, renderProblem } from "#events";
 import { lostControlPlanes, problemsOfMachines } from "#events/attention/machines.ts";
 import { mergeProblems } from "#events/attention/merge.ts";
+import { stillDown } from "#events/attention/still-down.ts";
 import { problemsOfWaits } from "#events/attention/waits.ts";
 
 const since = "2026-01-01T00:00:00.000Z";
@@ -88,36 +89,63 @@ test("the problems and the advice for each state of a machine", () => {
   expect(lines.join("\n")).toMatchInlineSnapshot(`
     "lost -> lost/rack a: recover w, why w
     after a declined recovery -> lost/rack a: recover w, why w
-    after a failed recovery -> lost/rack a: [other], why w, recover w
+    after a failed recovery -> lost/rack a: [check-machine], why w, recover w
     after a refused recovery -> lost/rack a: [other], why w, recover w
-    after an observed recovery -> lost/rack a: [other], why w, trust w ask
-    held -> lost/rack a: [other], why w, release w
-    observed -> lost/rack a: [other], why w, trust w ask
+    after an observed recovery -> lost/rack a: [power-cycle], why w, trust w ask
+    held -> lost/rack a: [ask-holder], why w, release w
+    observed -> lost/rack a: [power-cycle], why w, trust w ask
     off -> off/rack a: power on w, power off w
-    off and observed -> off/rack a: power on w, power off w
-    no BMC -> lost/rack a: [other], why w, attest w off --reason "it is unplugged"
-    no BMC, attested -> lost/rack a: [other], why w, attest w off --reason "it is unplugged"
-    silent BMC -> bmc-lost/rack a: [other], why w, doctor
+    off and observed -> off/rack a: [power-on], why w, trust w ask, power on w
+    no BMC -> lost/rack a: [check-machine], why w, recover w
+    no BMC, attested -> lost/rack a: [leave-off], why w
+    silent BMC -> bmc-lost/rack a: [check-bmc], why w, doctor
     silent BMC, with outlets -> bmc-lost/rack a: revive w, why w, doctor
-    rejected login -> bmc-lost/cause:login: [other], why w, doctor
-    asked to unplug -> bmc-lost/rack a: [other], why w, doctor
-    confirmed off -> bmc-lost/rack a: [other], why w, doctor
-    may be plugged in -> bmc-lost/rack a: [other], why w, doctor
+    rejected login -> bmc-lost/cause:login: [check-bmc], why w, doctor
+    asked to check -> lost/rack a: [check-machine], why w
+    asked to unplug -> bmc-lost/rack a: [unplug], why w, attest w off --reason "it is unplugged"
+    confirmed off -> bmc-lost/rack a: [leave-off], why w
+    may be plugged in -> bmc-lost/rack a: [plug-in], why w
     repairable -> lost/rack a: repair w, why w
     broken disk -> lost/rack a: [other], why w, recover w
-    quarantined -> quarantine/w: [other], why w, release w
+    quarantined -> quarantine/w: [check-machine], why w, release w
     quarantined and Ready -> quarantine/w: release w, why w
-    half installed -> lost/rack a: [other], why w, recover w
-    half installed -> left/w: [other], why w, rebuild w, show r0
-    half installed and quarantined -> quarantine/w: [other], why w, release w
+    half installed -> lost/rack a: [check-disk], why w, rebuild w
+    half installed -> left/w: [check-disk], why w, rebuild w, show r0
+    half installed and quarantined -> quarantine/w: [check-disk], why w, rebuild w
     cordoned and Ready -> left/w: power on w, kubectl uncordon w, show r0
     cordoned and lost -> lost/rack a: recover w, why w
-    cordoned and lost -> left/w: why w, power on w, kubectl uncordon w, show r0
+    cordoned and lost -> left/w: recover w, why w, power on w, kubectl uncordon w, show r0
     recovery asks -> question/r1: approve r1, approve r1 --refuse, show r1
-    parked, outcome unknown -> parked/r1: [other], show r1, resume r1 happened, resume r1 did-not-happen, resume r1 abandon
+    parked, outcome unknown -> parked/r1: [check-outcome], show r1, resume r1 happened, resume r1 did-not-happen, resume r1 abandon
     parked, nothing sent -> parked/r1: [other], show r1, resume r1 did-not-happen, resume r1 happened, resume r1 abandon
-    control plane in recovery -> control-plane/w: show r1
+    control plane in recovery -> control-plane/w: show r1, why w
     control plane, off -> off/w: power on w, show r1
-    control plane, repairable -> control-plane/w: repair w, show r1"
+    control plane, repairable -> control-plane/w: repair w"
   `);
+});
+
+test("a group advises for its first machine that needs a person", () => {
+  const site = siteOf({ booting: { run: { ...recovery, switched: { to: "on" } } }, hung: {} });
+  expect(nextActionOfGroup(["booting", "hung"], site).commands[0]).toEqual(lightsout("recover", "hung"));
+});
+
+test("machines of one rack share a request to check them, but each has its own request to unplug it", () => {
+  const [check, unplug] = ["check", "unplug"].map((stage) => ({ ...fence(stage), power: dark }));
+  expect(adviceFor({ a: check, b: check })).toEqual(["bmc-lost/rack a: [check-bmc], why a, doctor"]);
+  expect(adviceFor({ a: unplug, b: unplug })).toEqual([expect.stringMatching(/^bmc-lost.rack a: .*attest a/), expect.stringMatching(/^bmc-lost.b: .*attest b/)]);
+});
+
+test.for([
+  ["between two runs", {}, ["normal"]],
+  ["during its recovery", { run: recovery }, ["news"]],
+  ["while a guard blocks its recovery", { run: { ...recovery, guard: "storage" } }, ["normal"]],
+  ["when it is back", { isReady: true }, []],
+  ["when it is held", { isHeld: true }, []],
+  ["when it is meant to be off", { entry: { want: "off" } }, []],
+  ["when an operator has ended its recovery", { incident: { ended: {} } }, []],
+])("a reported machine that no other problem names, %s", ([, w, severities]) => {
+  const site = siteOf({ w });
+  const reported = [{ down: true, machines: ["w"] }];
+  expect(stillDown(reported, [], site).map(({ severity }) => severity)).toEqual(severities);
+  expect([stillDown(reported, reported, site), stillDown([], [], site)]).toEqual([[], []]);
 });

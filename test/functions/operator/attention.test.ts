@@ -253,10 +253,10 @@ test("a lost machine that is not being recovered is on the list until it is back
   await rig.over("lost/switch:0");
 });
 
-test("a lost machine without a BMC is listed with the command that attests that it is off", async () => {
+test("a lost machine without a BMC is listed with the command that starts its manual fence", async () => {
   const rig = await watched();
   await rig.runtime.incidents.open("gpu-10", "Node gpu-10 is Unknown", rig.clock.now());
-  expect((await rig.entry("lost/switch:0")).commands).toContain('lightsout attest gpu-10 off --reason "it is unplugged"');
+  expect((await rig.entry("lost/switch:0")).commands).toEqual(["lightsout why gpu-10", "lightsout recover gpu-10"]);
 });
 
 test("an order that was carried out only in part is on the list until it is settled", async () => {

@@ -97,6 +97,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
       kind: "storm",
       help: "lightsout help problem storm",
       actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
+      advice: expect.arrayContaining([expect.objectContaining({ text: "lightsout recover", readOnly: true })]),
       hands: expect.stringContaining("Check the switches and the power that these machines share"),
       severity: "urgent",
       what: "4 of 10 machines in the fleet stopped responding at once, which suggests a network problem. Recovery is paused",

@@ -1,6 +1,6 @@
 import { causeText, type DiagnosisCode } from "#adapters/operator/port.ts";
-import { type Advice, type DiagnosedMachine, fenceCommand, lightsout, program } from "#events";
-import { isRecovering, type MachineFacts, symptomsOf } from "../../../shared/fleet/status.ts";
+import { type Advice, type DiagnosedMachine, fenceCommand, isRestarting, lightsout, type ManualCode, program } from "#events";
+import { type MachineFacts, symptomsOf } from "../../../shared/fleet/status.ts";
 import { awaitsInstall, isBeyondRecovery } from "../../../shared/rules/diagnosis/diagnosis.ts";
 import { offersFence } from "../../../shared/rules/diagnosis/fence-advice.ts";
 import { attemptsFor } from "../../../shared/rules/repair.ts";
@@ -31,11 +31,12 @@ export function findSick(sources: DiagnosisSources): () => Promise<ReadonlyMap<s
     const { cluster } = sources.ports;
     // While the cluster does not respond, there is no way to know that a problem has ended, so return no result.
     if (!cluster.absent && !cluster.seen()?.reachable) return undefined;
-    return new Map([...(await readDiagnosed(sources))].map(([machine, diagnosed]) => [machine, describe(diagnosed)]));
+    return new Map([...(await readDiagnosed(sources))].map(([machine, diagnosed]) => [machine, describeDiagnosed(diagnosed)]));
   };
 }
 
-function describe(diagnosed: Diagnosed): DiagnosedMachine {
+/** A diagnosis as the attention list and `nextAction` use it. */
+export function describeDiagnosed(diagnosed: Diagnosed): DiagnosedMachine {
   const { diagnosis, facts } = diagnosed;
   const { code, evidence, lasting, since, subject, summary } = diagnosis;
   const readiness = facts.node?.ready === "true" ? "ready" : "not-ready";
@@ -56,11 +57,20 @@ function describe(diagnosed: Diagnosed): DiagnosedMachine {
     isExamined: facts.health?.os !== undefined,
     isOverdue: isOverdue(facts),
     isUrgent: code === "etcd-unhealthy" || subject === "etcd",
+    isBeyondRecovery: isBeyondRecovery(diagnosis, symptomsOf(facts)),
     isHeld: Boolean(facts.hold),
     isQuarantined: facts.entry.quarantine !== undefined,
     needsPerson: needsPerson(diagnosed),
+    ...(isDownForRestart(diagnosed) && restarting),
   };
 }
+
+/** A run's own power cut is no fault. The subject stays the same throughout the restart, so that the problem keeps its id. */
+const restartText = "Lightsout is restarting the machine";
+const restarting = { subject: "silent", is: undefined, summary: restartText, cause: restartText, evidence: [] };
+
+const isDownForRestart = ({ diagnosis: { code }, facts: { run } }: Diagnosed): boolean =>
+  (code === "off" || code === "silent") && run !== undefined && isRestarting(run);
 
 function fixOf({ diagnosis: { next, remedy } }: Diagnosed): DiagnosedMachine["fix"] {
   if (!remedy) return undefined;
@@ -72,8 +82,15 @@ function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
   // A run that is blocked by a guard is not helping an unhealthy machine.
   const isHeldBack = facts.run?.guard !== undefined && !plain.includes(diagnosis.code);
-  const mayBeHelped = facts.run !== undefined && !isHeldBack && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
+  const mayBeHelped = facts.run !== undefined && !isHeldBack && !isBeyondRecovery(diagnosis, symptomsOf(facts));
   return classOf[diagnosis.code] === "intermittent" || isOverdue(facts) || (diagnosis.lasting && !mayBeHelped);
+}
+
+function manualCodeOf({ diagnosis: { code }, facts }: Diagnosed): ManualCode {
+  if (facts.isAttested) return "leave-off";
+  if (symptomsOf(facts).barred) return "other";
+  if (code === "off") return "power-on";
+  return code === "shutdown-stuck" ? "power-cycle" : "check-machine";
 }
 
 /** The advice for the operator. The diagnosis's next step comes first, followed by the ways to restart the machine without a repair. */
@@ -81,7 +98,7 @@ function adviceFor({ diagnosis, facts }: Diagnosed): Advice {
   const { cause, code, next, remedy } = diagnosis;
   const { address, bmc, mains, name, node } = facts.machine;
   const why = lightsout("why", name);
-  const hands = next.hands === undefined ? {} : { hands: next.hands };
+  const hands = next.hands === undefined ? {} : { hands: next.hands, manual: { code: manualCodeOf({ diagnosis, facts }), machine: name } };
   if (code === "configuration-failed" && facts.health?.os?.misconfiguration?.isDeclared)
     return { ...hands, commands: [why, lightsout("config apply", name)] };
   // A machine that looks new may have been installed before Lightsout knew it.

@@ -8,7 +8,7 @@ import { withFence } from "./fence-advice.ts";
 import { isChronic, signsSince } from "./history.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 import type { Rule, RuleMatch } from "./rule.ts";
-import { isLongDown } from "./signs.ts";
+import { answers, isLongDown, reports } from "./signs.ts";
 
 /** A diagnosis becomes `lasting` when the machine has not served for this long. The time starts again with each boot and each new sign. */
 const lastingMs = 5 * 60_000;
@@ -18,10 +18,15 @@ const maxEvidence = 10;
 const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
 
 /**
- * With these causes the machine still responds, but the cluster has lost contact with it. A recovery cannot help: it only waits for the
- * machine to stop responding.
+ * Whether the machine has a recovery that will do nothing for it. A recovery does not power-cycle a machine that responds, and never does
+ * so twice. A machine that is starting or stopping gets time to finish.
  */
-export const isBeyondRecovery = (code: DiagnosisCode): boolean => ["kubelet-down", "not-reporting", "configuration-failed"].includes(code);
+export function isBeyondRecovery({ code, lasting }: Pick<Diagnosis, "code" | "lasting">, symptoms: Symptoms): boolean {
+  if (!symptoms.isRecovering || code === "off") return false;
+  if (code === "configuration-failed") return true;
+  if (!answers(symptoms) || reports(symptoms)) return false;
+  return lasting || !(symptoms.isRestarting || code === "talos-waits" || code === "shutdown-stuck");
+}
 
 /** Returns why a machine that should be serving is not; `undefined` if it is serving, or if nothing can be known. Does no I/O. */
 export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
@@ -55,7 +60,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   };
   // Whether a repair attempt has helped is known only when its run has ended.
   const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
-  const next = (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms);
+  const next = (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, lasting, symptoms);
   return {
     code,
     ...(subject !== undefined && { subject }),
@@ -89,8 +94,9 @@ function withNextCause(finding: RuleMatch, symptoms: Symptoms, rules: readonly R
 
 const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);
 
-function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
-  const { barred, isRecovering, machine, run } = symptoms;
+function nextStep(finding: RuleMatch, lasting: boolean, symptoms: Symptoms): NextStep {
+  const { barred, isRecovering, machine, manualStep, run } = symptoms;
+  if (manualStep !== undefined) return { hands: manualStep };
   const command = awaitsInstall(finding.code, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
   // Let the blocked recovery continue instead of suggesting a new request: the blocked run waits for a machine that is booting, and a
@@ -100,7 +106,7 @@ function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
   if (barred) return { hands: `${unbar[barred](machine.name)}, and then run ${commandText(command)}` };
   // If a run is working on the machine, point to that run. A stuck shutdown is an exception: only a hard power cycle can take the machine
   // over from the run that shut it down.
-  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
+  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !isBeyondRecovery({ ...finding, lasting }, symptoms);
   const action = isUnderWay ? lightsout("show", run) : command;
   return { command: commandText(action), action };
 }

@@ -120,6 +120,12 @@ export interface Symptoms {
   readonly run: string | undefined;
   /** `run` is a recovery that is not waiting for an operator. */
   readonly isRecovering?: boolean;
+  /** `run` has switched the machine, and continues by itself. */
+  readonly isRestarting?: boolean;
+  /** The machine counts as off only because an operator has confirmed that. */
+  readonly isAttested?: boolean;
+  /** What an operator who controls the machine's power must do next. */
+  readonly manualStep?: string | undefined;
 }
 
 /** The id that identifies a trouble as a cause, for example in the record of repair attempts. */

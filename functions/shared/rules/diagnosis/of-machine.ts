@@ -70,8 +70,8 @@ export const off: Rule = (symptoms) =>
   symptoms.seen.power === "off" &&
   !isReady(symptoms) && {
     code: "off",
-    summary: "the power is off",
-    evidence: [noted("bmc", "its power state is Off", symptoms)],
+    summary: symptoms.isAttested ? "an operator has confirmed that it is off" : "the power is off",
+    evidence: symptoms.isAttested ? [] : [noted("bmc", "its power state is Off", symptoms)],
     hands: "Check that nobody is working on it, and power it on",
   };
 
