@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createIncidents, createMemoryStore } from "#events";
+import { createIncidents } from "#events";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { assemble, guardsOf } from "../assemble.ts";
@@ -26,16 +26,12 @@ test.each([
   const histories = await crashEverywhere(
     nodeLost,
     {
-      async store(clock) {
-        const store = createMemoryStore({ clock });
-        await createIncidents(store).open(machine, "seen to go", clock.now());
-        return store;
-      },
       world(clock, store) {
         const world = createFakeWorld(clock, { machines: ["gpu-01", { name: machine, withoutBmc }, "gpu-03"], patience: "60s" });
         const box = Object.assign(world.machine(machine), { pods: [{ name: "db-0", owner: "StatefulSet/db" }], volumes: ["pvc-1"] });
         box.bmc.silent = true;
         box.hang();
+        void clock.sleep(50_000).then(() => createIncidents(store).open(machine, "seen to go", clock.now()));
         const { ports, worker } = assemble({ store, clock, world, functions: [] });
         void obey(worker, box);
         return { box, ports, world };
