@@ -247,6 +247,8 @@ export { defineTimers, handOverTimers, type TimerOwner } from "./runtime/control
 export { saveTimers } from "./runtime/expiry-keeper.ts";
 export type {
   FunctionStep,
+  InvokeOptions,
+  InvokeResult,
   Notice,
   Notify,
   NotifyOptions,
@@ -260,12 +262,12 @@ export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless, resolvedIf } from "./runtime/needless.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
+export { overdueId } from "./runtime/run/child-steps.ts";
 export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
 export { backstop, withBackstop } from "./runtime/run/limits.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { isAutomaticRestart } from "./runtime/run/reason.ts";
-export { overdueId } from "./runtime/run/restart.ts";
 export { StalledError } from "./runtime/run/stall.ts";
 export { isOutage, noDeadline } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";

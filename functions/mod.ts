@@ -25,8 +25,8 @@ export { proveReturned } from "./shared/steps/service.ts";
 // Triggers and steps of small functions.
 
 export {
-  type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type FunctionStep, machineRebootRequested, type NotifyOptions,
-  type PowerOffOptions, type RequestOptions, type RestartOptions, type ScheduleOptions, type WakeOptions,
+  type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type FunctionStep, 
+  type InvokeOptions, type InvokeResult, machineRebootRequested, type NotifyOptions,type PowerOffOptions, type RequestOptions, type RestartOptions, type ScheduleOptions, type WakeOptions,
 } from "#events";
 
 // Events, steps and acts.

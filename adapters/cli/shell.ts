@@ -328,7 +328,7 @@ export interface NewFunctionOptions {
   readonly folder: string;
   readonly name: string;
   /** Default `restart`. */
-  readonly template?: "restart" | "nightly";
+  readonly template?: "restart" | "nightly" | "canary" | "rebuild";
 }
 
 /** The paths that `functions new` has written. */

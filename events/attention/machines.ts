@@ -14,6 +14,7 @@ import { lostMachines } from "./lost.ts";
 import { handlingRun, isStoppedMidway } from "./machine-runs.ts";
 import { manualFences } from "./manual-fences.ts";
 import { nextAction, nextActionOfGroup } from "./next-action.ts";
+import { overdueFunctions } from "./overdue.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
 import { silentBmcs } from "./silent.ts";
@@ -38,6 +39,7 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
     ...partlyCarriedOut(site),
     ...leftOffByFunctions(site),
+    ...overdueFunctions(site),
     ...marked(site),
     ...runningAgain(site),
     ...halfInstalled(site),

@@ -10,15 +10,15 @@ import type { Json } from "../util/json.ts";
  */
 export type Origin = "external" | "operator" | "internal";
 
-/** One kind of event: its name, schema, key and history. */
-export interface EventDefinition<Type extends string = string, Data = unknown> {
+/** One kind of event: its name, schema, key and history. `Input` is its data before the schema has added defaults. */
+export interface EventDefinition<Type extends string = string, Data = unknown, Input = unknown> {
   readonly type: Type;
   /** The current schema version. Stored events of older versions pass through `upcasters` when they are read. */
   readonly version: number;
   readonly origin: Origin;
   /** Events in the operators' lane are never queued behind others. */
   readonly lane: Lane;
-  readonly schema: z.ZodType<Data>;
+  readonly schema: z.ZodType<Data, Input>;
   /** What the event is about, usually a machine: runs of one key see each other's events. */
   key(data: Data): string;
   /** Converters by schema version. Each one converts data of that version to the next. */
@@ -34,6 +34,9 @@ export interface EventDefinition<Type extends string = string, Data = unknown> {
   /** Set if the schema, key and upcasters are site code in another process. `schema` then only describes the data. */
   readonly remote?: RemoteEvent;
 }
+
+/** The data that a sender writes for an event. */
+export type SentData<Data, Input> = NoInfer<unknown extends Input ? Data : Input>;
 
 /** What is wrong with one field of an event's data. */
 export interface DataIssue {
@@ -111,7 +114,7 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     /** @deprecated Has no effect. */
     isOneTime?: true;
   },
-): EventDefinition<Type, z.output<Schema>> {
+): EventDefinition<Type, z.output<Schema>, z.input<Schema>> {
   const { schema, key, origin = "internal", version = 1, upcasters = {}, intends } = details;
   if (!/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/.test(type)) throw new TypeError(`event type "${type}" is not kebab-case`);
   for (let old = 1; old < version; old += 1) {
@@ -123,7 +126,7 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     version,
     origin,
     lane,
-    schema: schema as z.ZodType<z.output<Schema>>,
+    schema: schema as z.ZodType<z.output<Schema>, z.input<Schema>>,
     key,
     upcasters,
     intends,
@@ -160,6 +163,8 @@ export interface CloudEvent<Data = Json> {
   readonly lschain?: string;
   /** How many runs in quick succession have led to this event. */
   readonly lsdepth?: number;
+  /** Set if `step.invoke` sent this event: how many such calls are nested. */
+  readonly lsinvoked?: number;
   /** When the alert that this event reports started, by the sender's clock. It can only prevent a restart. */
   readonly lssince?: string;
   /** When the site's function that emitted this event last made a change of its own with `step.run`. */

@@ -6,7 +6,11 @@ import { confirm, machine, reason } from "./fields.ts";
 const now = z.boolean().optional();
 const version = z.string().regex(/^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, "start the version with v, such as v1.13.9");
 
-/** Upgrade one machine to a version of Talos, with the machine's own schematic. Without `version`, upgrade to the declared version. */
+/**
+ * Upgrade one machine to a version of Talos, with the machine's own schematic. Without `version`, upgrade to the declared version.
+ * @example
+ * await step.invoke("canary", upgradeRequested, { machine, version: "v1.14.0" });
+ */
 export const upgradeRequested = defineEvent("upgrade-requested", {
   origin: "operator",
   schema: z.strictObject({
@@ -31,7 +35,11 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
 /** The machines of a rollout: those that are named, those of a pool, or else all. With both, the named machines of that pool. */
 const scope = { pool: z.string().min(1).optional(), machines: z.array(machine).min(1).optional() };
 
-/** Upgrade a pool or all machines. One machine of each hardware profile goes first, as a canary. */
+/**
+ * Upgrade a pool or all machines. One machine of each hardware profile goes first, as a canary.
+ * @example
+ * await step.invoke("roll out", rolloutRequested, { pool: "workers", version: "v1.14.0" });
+ */
 export const rolloutRequested = defineEvent("rollout-requested", {
   origin: "operator",
   schema: z.strictObject({

@@ -193,6 +193,7 @@ const kinds = {
   "function-warning": {},
   "function-disabled": {},
   "function-loop": {},
+  "function-overdue": {},
   "function-budget": {},
   "function-refused": {},
 

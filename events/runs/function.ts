@@ -82,6 +82,8 @@ export interface FunctionSpec {
   readonly hasBackstop?: true;
   /** Set by `testRun` for a site's function, so that its restarts follow the same rules as on a site. */
   readonly isTested?: true;
+  /** Set by `testRun` for a runbook that only some of its events start. */
+  readonly startsFor?: (event: StoredCloudEvent) => boolean;
   /** The author has declared that this function replaces the built-in function with the same id. */
   readonly replaces?: boolean | undefined;
   /** For a site's function: the `path:line` of its `defineFunction` call, and the warnings that are known without running it. */

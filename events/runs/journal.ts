@@ -172,6 +172,8 @@ export type Fact =
       readonly event?: string;
       /** The run sleeps, which is no working time either. Unlike a paused run, it gives its machine up to a recovery. */
       readonly untimed?: true;
+      /** The run's sleeps outlast its timeout. These are its key, and the machines that it has worked on. */
+      readonly overdue?: readonly string[];
       /** A recovery waits for a device that does not take its request. */
       readonly stalled?: true;
     }

@@ -28,6 +28,8 @@ export interface RunSummary {
   readonly behind?: string;
   /** The error of the device for which a recovery waits. */
   readonly stalled?: string;
+  /** The run's sleeps outlast its timeout. These are its key, and the machines that it has worked on. */
+  readonly overdue?: readonly string[];
   /** The step at which the run is parked has certainly had no effect. */
   readonly hadNoEffect?: true;
   readonly step?: string;

@@ -1,4 +1,4 @@
-import type { EventDefinition } from "../catalogue/define-event.ts";
+import type { EventDefinition, SentData } from "../catalogue/define-event.ts";
 import type { Duration } from "../util/duration.ts";
 import type { RefusedError } from "../util/errors.ts";
 import type { Json, StepResult } from "../util/json.ts";
@@ -216,8 +216,8 @@ export interface Step {
     },
   ): Promise<Result | undefined>;
   /**
-   * A durable timer. It does not count against your function's timeout, unless you set `paused: false`. With `since`, it starts when the
-   * outcome of the named action was recorded.
+   * A durable timer. It does not count against your function's timeout, unless you set `paused: false`. A loop of sleeps that outlasts
+   * the timeout is reported, unless you set `paused: true`. With `since`, it starts when the outcome of the named action was recorded.
    * @example
    * await step.sleep("let it cool down", "2m");
    */
@@ -245,7 +245,7 @@ export interface Step {
    * @example
    * await step.emit("check its configuration", driftCheckRequested, { machine });
    */
-  emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
+  emit<Data, Input = unknown>(name: string, event: EventDefinition<string, Data, Input>, data: Data | SentData<Data, Input>): Promise<void>;
   /**
    * Records why the run ended, as the `code` of its outcome: `needless` if there was nothing to do, or a failure such as `not-booted` or
    * `check-failed`. Call it after the last step. The text `result` says what a successful run changed or found, and the run's `reason`

@@ -1,6 +1,6 @@
 import type { Bus } from "../bus/bus.ts";
 import type { SiteSecrets } from "../bus/secrets.ts";
-import type { Lane, StoredCloudEvent } from "../catalogue/define-event.ts";
+import type { EventDefinition, Lane, StoredCloudEvent } from "../catalogue/define-event.ts";
 import type { LocalProblems } from "../problems/local-problems.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../runs/function.ts";
 import type { Entry, Fact, Journal } from "../runs/journal.ts";
@@ -25,6 +25,8 @@ export interface BaseContext extends FleetRecords {
   readonly specs: readonly FunctionSpec[];
   readonly precedence: Precedence;
   readonly secrets: SiteSecrets;
+  /** Throws if the data of an event names something that the site does not have, such as a machine or a pool. */
+  readonly check?: ((definition: EventDefinition, data: unknown) => void) | undefined;
 }
 
 /** Shared by all parts of one worker. A function that needs only a few of these fields takes them with `Pick`. */

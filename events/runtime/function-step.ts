@@ -1,7 +1,27 @@
+import type { EventDefinition, SentData } from "../catalogue/define-event.ts";
+import type { OutcomeCode } from "../runs/journal.ts";
 import type { Step } from "../runs/step.ts";
 import type { Duration } from "../util/duration.ts";
 
-/** The options of every step that starts a built-in function for a machine, and all that `step.powerOn` has. */
+/** The options of `step.invoke`. */
+export interface InvokeOptions {
+  /** The child run is cancelled if it cannot begin its work in this time. Default: 4 h for the events of the power steps, otherwise none. */
+  readonly within?: Duration | undefined;
+  /** The id of the function to wait for, if several of your functions handle the event. The others still run. */
+  readonly function?: string | undefined;
+}
+
+/** The result of `step.invoke`. */
+export interface InvokeResult {
+  /** The id of the child run, for `lightsout show`. */
+  readonly run: string;
+  /** Usually absent. It is `needless` if there was nothing to do, or if `skipIfRunning` skipped the run. */
+  readonly code?: OutcomeCode;
+  /** The text that the function returned, or an empty string. A runbook's wording may change, so use it only in messages. */
+  readonly result: string;
+}
+
+/** The options of every power step, and all that `step.powerOn` has. */
 export interface RequestOptions {
   /** Shown with the run that carries out the request. Default: the name of your function. */
   readonly reason?: string | undefined;
@@ -48,6 +68,19 @@ export type Notify = (notice: Notice) => Promise<string>;
 
 /** The steps that a handler gets. */
 export interface FunctionStep extends Step {
+  /**
+   * Sends an event, and waits for the built-in runbook or your own function that handles it. Returns an `InvokeResult` if that run ends
+   * as `ok`, and throws otherwise. The run passes all guards and asks for its own approvals. The wait does not count against your
+   * function's timeout.
+   * @example
+   * await step.invoke("canary", upgradeRequested, { machine, version: "v1.14.0" });
+   */
+  invoke<Data, Input = unknown>(
+    name: string,
+    event: EventDefinition<string, Data, Input>,
+    data: SentData<Data, Input>,
+    options?: InvokeOptions,
+  ): Promise<InvokeResult>;
   /**
    * Drains, restarts, verifies and uncordons a machine in a separate run, under all guards. Returns when the machine is back in service,
    * and throws otherwise. The wait does not count against your function's timeout.

@@ -7,10 +7,12 @@ import { createMemoryStore } from "../store/memory-store.ts";
 import type { EventStore } from "../store/store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 import { createIncarnation, type Incarnation, type Point } from "./incarnation.ts";
-import { whenEnded } from "./test-run.ts";
+import { withInvoked } from "./invoked.ts";
+import { startTestOperator } from "./operator.ts";
+import { type TestRunOptions, whenEnded } from "./test-run.ts";
 
 /** The setup of a history. It is created again for each history, so that histories cannot affect each other. */
-export interface Scenario<World> {
+export interface Scenario<World> extends Pick<TestRunOptions, "approve" | "invoked"> {
   /**
    * The world outside the workers, which survives when they die. Its clock is never killed, and the store is the one that the workers
    * share.
@@ -134,7 +136,7 @@ async function runHistory<World>(
       site: "test",
       store: incarnation.store,
       clock,
-      functions: [spec, ...(scenario.others ?? [])],
+      functions: [withInvoked(spec, scenario.invoked), ...(scenario.others ?? [])],
       ports: { ...incarnation.ports, ...(scenario.secrets && { secrets: secrets.port }) },
       secrets,
       guards: ({ runtime }) => scenario.guards?.(runtime, world) ?? [],
@@ -145,6 +147,7 @@ async function runHistory<World>(
   };
 
   const witness = createWorker({ site: "test", store, clock: root, functions: [], ports: {}, secrets, guards: () => [] });
+  const operator = await startTestOperator(witness.runtime.bus, scenario);
   const event = { id: "event-1", source: "test", ...(scenario.actor !== undefined && { actor: scenario.actor }) };
   await witness.runtime.bus.publish(spec.on, scenario.data, event);
   const run = runIdOf("test", spec.id, event.source, event.id);
@@ -153,7 +156,7 @@ async function runHistory<World>(
   await spawn(true);
   const second = hit ? await spawn(false) : undefined;
   scenario.meanwhile?.(witness, run, root);
-  const ended = await whenEnded(store, root, subject, 14 * 86_400_000);
+  const ended = await whenEnded(store, root, subject, 14 * 86_400_000, operator.parkedChild);
   if (options.how === "stop") {
     incarnations[0]?.resume();
     // Long enough for the resumed worker to finish what it was doing.
@@ -161,8 +164,9 @@ async function runHistory<World>(
   }
   // Long enough for the successor to find a run that ended without its epilogue.
   if (second) await root.sleep(60_000);
-  await second?.idle();
-  const after = await whenEnded(store, root, subject, 0);
+  if (operator.parkedChild() === undefined) await second?.idle();
+  const after = await whenEnded(store, root, subject, 0, operator.parkedChild);
+  await operator.stop();
   for (const incarnation of incarnations) incarnation.kill();
   root.kill();
   return { world, hit, status: after.status, reason: ended.reason, journal: after.journal };

@@ -11,45 +11,70 @@ import { createMemoryStore } from "../store/memory-store.ts";
 import type { EventStore } from "../store/store.ts";
 import { type Duration, milliseconds } from "../util/duration.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
+import { type InvokedOutcomes, withInvoked } from "./invoked.ts";
+import { startTestOperator, type TestApproval } from "./operator.ts";
 
 export interface TestRunOptions {
   /** The event's data; it must match the schema of the function's event. */
   readonly data: unknown;
+  /** The fake machines and cluster: `{ ...world.ports }`. */
   readonly ports: Readonly<Record<string, unknown>> | ((clock: FakeClock) => Readonly<Record<string, unknown>>);
+  /**
+   * Answers approval requests, also those of child runs, as the person `tester`: `true` approves and `false` declines. A function gets
+   * each question and returns the answer. Default: nobody answers, so the request times out.
+   */
+  readonly approve?: TestApproval;
+  /**
+   * Outcomes for calls of `step.invoke`, by step name, such as `{ canary: { status: "failed", result: "no boot" } }`. These steps start no
+   * run. `status` is `ok` (default), `failed`, `refused` or `denied`, and `code` and `result` are optional.
+   */
+  readonly invoked?: InvokedOutcomes;
   /** The values for `ports.secrets`, by name. They are masked as on a site. */
   readonly secrets?: Readonly<Record<string, string>>;
   /** Default none: every act is allowed. */
   readonly guards?: readonly Guard[] | ((runtime: Office) => readonly Guard[]);
+  /** Which runs may take a machine over from others. Default none. */
   readonly precedence?: Precedence | PrecedenceTable;
+  /** The fake time whose clock you gave to `createFakeWorld`. */
   readonly time?: FakeTime;
+  /** Pass an earlier run's `store` and `time` to test a second event. Default: an empty store in memory. */
   readonly store?: EventStore;
+  /** Default: a random id. */
   readonly eventId?: string;
   /** Run the handler again from the top after every step; default true. */
   readonly replay?: boolean;
-  /** Called when the worker runs and the event is published. Use it to publish more events or to decide approvals. */
+  /** Called when the worker runs and the event is published. Use it to publish more events or to change the fake world later. */
   readonly meanwhile?: (worker: Worker, clock: FakeClock, run: string) => Promise<void> | void;
   /** Events for `step.waitFor`. Each is sent `after` this much fake time since the start (default at once), unless the run has ended. */
   readonly send?: readonly { readonly event: Pick<EventDefinition, "type">; readonly data: unknown; readonly after?: Duration }[];
   /** Stops waiting for the run after this much fake time; default 7 days. */
   readonly limitMs?: number;
+  /** Further event types that `meanwhile` sends. */
   readonly events?: readonly EventDefinition[];
-  /** Other functions to run, such as those that handle the events which the tested function emits. */
+  /** Your other functions to run, such as those that the tested function invokes. */
   readonly others?: readonly FunctionSpec[];
 }
 
 export interface TestRun {
+  /** The id of the run. */
   readonly run: string;
-  /** `ok`, `failed`, …, `parked`, or `unfinished` when the time limit came first. */
+  /** `ok`, `failed`, `refused`, `denied`, `cancelled`, `parked` (also if an invoked run is parked), or `unfinished` when the time limit came first. */
   readonly status: string;
+  /** The text that the handler returned, or why the run did not succeed. */
   readonly reason: string | undefined;
+  /** The entries of the run's journal. */
   readonly journal: readonly Entry[];
   /** The journal as short lines that a test can compare: the kind of entry, its step and its result. */
   readonly lines: readonly string[];
   /** The texts of `step.notify`, in order. */
   readonly messages: readonly string[];
+  /** The questions of all approval requests, also those of child runs, in order. */
+  readonly questions: readonly string[];
   /** Mistakes in the function that did not stop it, each with its file and line. They are also printed. */
   readonly warnings: readonly string[];
+  /** The store, with the journals of child runs too. */
   readonly store: EventStore;
+  /** The fake time of the run. */
   readonly time: FakeTime;
 }
 
@@ -71,7 +96,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
     site: "test",
     store,
     clock,
-    functions: [spec, ...(options.others ?? [])],
+    functions: [withInvoked(spec, options.invoked), ...(options.others ?? [])],
     async notify({ text }) {
       messages.push(text);
       return "queued";
@@ -84,6 +109,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
     ...(options.events ? { events: options.events } : {}),
   });
   await worker.start();
+  const operator = await startTestOperator(worker.runtime.bus, options);
   const id = options.eventId ?? randomUUID();
   const { event } = await worker.runtime.bus.publish(spec.on, options.data, { id, source: "test" });
   const run = runIdOf("test", spec.id, event.source, event.id);
@@ -96,10 +122,11 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
     const { bus } = worker.runtime;
     await bus.publish(bus.learn(sent as EventDefinition), data, { id: randomUUID(), source: "test" });
   }
-  const ended = await whenEnded(store, clock, subject, options.limitMs ?? 7 * 86_400_000);
+  const ended = await whenEnded(store, clock, subject, options.limitMs ?? 7 * 86_400_000, operator.parkedChild);
+  await operator.stop();
   await worker.stop();
   const warnings = warningsOfFunction(spec, await runWarningsRecord.get(store)).map(warningLine);
-  return { run, ...ended, messages, warnings, store, time };
+  return { run, ...ended, messages, questions: operator.questions, warnings, store, time };
 }
 
 /** Waits until the run with this journal has finished or parked. */
@@ -108,19 +135,20 @@ export async function whenEnded(
   clock: FakeClock,
   subject: string,
   limitMs: number,
+  parkedChild: () => string | undefined = () => undefined,
 ): Promise<{ status: string; reason: string | undefined; journal: readonly Entry[]; lines: readonly string[] }> {
   const end = clock.mono() + limitMs;
   for (;;) {
     const { entries, last: seen } = await readJournal(store, subject);
     const last = entries.at(-1);
-    const parked = isParked(entries);
+    const parked = isParked(entries) || parkedChild() !== undefined;
     if (parked || isFinished(entries) || clock.mono() >= end) {
       const status = last?.is === "finished" ? last.status : parked ? "parked" : "unfinished";
-      const reason = last?.is === "finished" ? last.reason : last?.is === "parked" ? last.reason : undefined;
+      const reason = last?.is === "finished" ? last.reason : last?.is === "parked" ? last.reason : parkedChild();
       return { status, reason, journal: entries, lines: entries.map(line) };
     }
     do await clock.sleep(1000);
-    while (clock.mono() < end && ((await store.log.last("journal", subject))?.seq ?? 0) === seen);
+    while (clock.mono() < end && parkedChild() === undefined && ((await store.log.last("journal", subject))?.seq ?? 0) === seen);
   }
 }
 

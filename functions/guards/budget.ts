@@ -8,10 +8,20 @@ import {
   lastAct,
   orderInstead,
   type Reservations,
+  type Runs,
   type Use,
+  upgradeRequested,
 } from "#events";
 import { isPreflight } from "../shared/rules/acts.ts";
-import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isDrainedPowerOff, isRestart } from "../shared/rules/budget.ts";
+import {
+  type Budget,
+  budgetKeysOf,
+  budgetsUsedBy,
+  freeAgain,
+  isDrainedPowerOff,
+  isRestart,
+  siteBudgetKeysOf,
+} from "../shared/rules/budget.ts";
 import { type Answer, allow, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 
 /** A built-in run counts once. A site's function may restart its machine again and again in one run, so each restart counts. */
@@ -33,6 +43,16 @@ function mayHaveRestarted(entries: readonly Entry[]): boolean {
   return wasUnknown || lastAct(entries, isRestart) !== undefined;
 }
 
+const isBuiltinUpgrade = ({ on, own }: FunctionSpec): boolean => on === upgradeRequested && !own;
+
+/** Budgets stop restarts that repeat. A successful run of the built-in upgrade cannot repeat, because it refuses downgrades. */
+function isSuccessfulUpgrade(entries: readonly Entry[], specs: readonly FunctionSpec[]): boolean {
+  const [started] = entries;
+  const finished = entries.at(-1);
+  if (started?.is !== "started" || finished?.is !== "finished" || finished.status !== "ok") return false;
+  return specs.some((spec) => spec.id === started.function && isBuiltinUpgrade(spec));
+}
+
 const freeAgainOf = ({ counted, rates }: Budget, used: readonly Use[], now: number) => freeAgain(rates, counted?.(used) ?? used, now);
 
 /**
@@ -50,16 +70,22 @@ function limitHint(intent: ActIntent, { part }: Budget, specs: readonly Function
 /**
  * Limits restarts that no operator requested: recoveries, repairs, and restarts by programs and your own functions. When a budget is used
  * up, a recovery or repair waits before its first action, and a request is refused. Both show the command that overrides the limit. A run
- * reserves its share of the budget before it powers the machine off, and keeps it. Your functions and programs each have their own
- * budget for the fleet, and never use up a machine's last recovery.
+ * reserves its share of the budget before it powers the machine off, and keeps it unless the run is a successful Talos upgrade. Your
+ * functions and programs each have their own budget for the fleet, and never use up a machine's last recovery.
  */
-export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): BuiltinGuard {
-  const { reservations, now, specs = [] } = options;
+export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[]; runs?: Runs }): BuiltinGuard {
+  const { reservations, now, runs, specs = [] } = options;
   const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, specs);
   const usesBudget = (intent: ActIntent): boolean => budgetsFor(intent).length > 0;
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!usesBudget(intent)) return allow("it uses no budget");
     return (await spent(intent)) ?? allow("within budget");
+  };
+  /** For an upgrade: another upgrade among these uses that is still open, and so may return its share. */
+  const openUpgradeIn = async (used: readonly Use[], { function: spec }: ActIntent): Promise<string | undefined> => {
+    if (!isBuiltinUpgrade(spec)) return undefined;
+    for (const { run } of used) if ((await runs?.unfinished(run))?.function === spec.id) return run;
+    return undefined;
   };
   /** Holds the action back because of the used-up budget that becomes available last; `undefined` if no budget is used up. */
   const spent = async (intent: ActIntent): Promise<Answer | undefined> => {
@@ -73,6 +99,8 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     const [last] = found.toSorted((a, b) => b.free.at - a.free.at);
     if (!last) return undefined;
     const { budget, free } = last;
+    const behind = budget.part && (await openUpgradeIn(free.by, intent));
+    if (behind) return { ...wait(`${budget.whose} is reserved by upgrades that have not finished`), behind };
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
     // A machine listing judges machines that have not failed, so it offers no command.
     const sooner = isPreflight(intent) ? "" : `. To do it now: ${orderInstead(builtinTypeOf(intent.function.on), intent.machine)}`;
@@ -96,8 +124,11 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
       return !budget || (await reservations.uses(budget.key)).some((use) => use.run === useOf(intent));
     },
     giveBack: (intent) => giveBack(intent.machine, useOf(intent)),
-    // Release the reservation if the run restarted nothing: the machine came back first, or the power-off was refused.
-    ended: async ({ machine, run }, entries) => (mayHaveRestarted(entries) ? undefined : giveBack(machine, run)),
+    async ended({ machine, run }, entries) {
+      // Release the reservation if the run restarted nothing: the machine came back first, or the power-off was refused.
+      if (!mayHaveRestarted(entries)) return await giveBack(machine, run);
+      if (isSuccessfulUpgrade(entries, specs)) for (const key of siteBudgetKeysOf(machine)) await reservations.giveBack(key, run);
+    },
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
       if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");

@@ -166,7 +166,7 @@ export function createGuards(
     // This guard comes before `budget`. It probes unresponsive machines for many seconds, and a run that only waits here must not hold a
     // share of the budget.
     quorumLossGuard(ports, options),
-    budgetGuard({ reservations, now, specs: runtime.specs }),
+    budgetGuard({ reservations, now, runs, specs: runtime.specs }),
     burstGuard({
       cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
       incident,

@@ -16,7 +16,7 @@ import { createFakeCluster } from "./cluster.ts";
 import { createFakeConfigs, type FakeConfigs } from "./configs.ts";
 import { createFakeEtcd, type FakeEtcd } from "./etcd.ts";
 import { createFakeEvictions } from "./evictions.ts";
-import { createFakeApi, type FakeApi } from "./faults.ts";
+import { createFakeApi, type FakeApi, type FakePod } from "./faults.ts";
 import { type FakeMachine, factsOf } from "./machine.ts";
 import { createFakeMains } from "./mains.ts";
 import {
@@ -86,6 +86,8 @@ export type FakeMachineOptions = Partial<Machine> & {
   readonly switchedBy?: "wol" | "kvm";
   /** How many outlets supply the machine. Default 0. */
   readonly outlets?: number;
+  /** The pods on the machine at the start. Default none. */
+  readonly pods?: readonly FakePod[];
 };
 
 export interface FakeWorldOptions {
@@ -117,7 +119,7 @@ export interface FakeWorldOptions {
 export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWorld {
   const { site = "test", patience = "30s" } = options;
   const given = options.machines.map((one) => (typeof one === "string" ? { name: one } : one) as FakeMachineOptions);
-  const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, switchedBy, outlets, ...machine }, index) => {
+  const all = given.map(({ off: _off, blank: _blank, talos: _talos, pods: _pods, withoutBmc, switchedBy, outlets, ...machine }, index) => {
     const mains = Array.from({ length: outlets ?? 0 }, (_, pdu) => ({ kind: "apc", name: `apc 10.0.3.${pdu + 1} outlet ${index + 1}` }));
     const { bmc, ...facts } = factsOf(
       { ...(switchedBy && limitedBmcs[switchedBy]), ...(mains.length > 0 && { mains }), ...machine },
@@ -159,6 +161,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       hint: `It has ${machines.map((item) => item.name).join(", ")}`,
     });
   };
+  for (const { name, pods } of given) if (pods) find(name).pods = [...pods];
   for (const { facts, system, name } of machines) {
     if (facts.role === "control-plane" && system.configuration !== undefined) etcd.found(name);
   }

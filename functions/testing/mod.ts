@@ -13,7 +13,6 @@ export {
   type Scenario,
   steadyClock,
   type TestRun,
-  type TestRunOptions,
 } from "#events/testing/mod.ts";
 export type { Written } from "./boot.ts";
 export type { FakeConfigs } from "./configs.ts";
@@ -25,7 +24,7 @@ export { type Did, type FakeMachine, type NodeMarks, nothingDone } from "./machi
 export type { FakeDrills, FakePolicy, FakeSnapshots, FakeStorage } from "./memory-ports.ts";
 export type { FakeNetboot } from "./netboot.ts";
 export type { FakeCni, FakeKubeconfig } from "./new-cluster.ts";
-export { crashEverywhere, testRun } from "./runs.ts";
+export { crashEverywhere, type TestRunOptions, testRun } from "./runs.ts";
 export type { Cure, FakeSickness, Sickness, SicknessKind, SicknessOptions } from "./sickness.ts";
 export type { FakeDisk, FakeSlot, FakeSystem, TalosFaults } from "./system.ts";
 export { createFakeUps, type FakeUps } from "./ups.ts";

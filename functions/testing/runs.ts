@@ -1,21 +1,38 @@
-import type { FunctionSpec } from "#events";
+import { type FunctionSpec, type Guard, LightsoutError, type Office } from "#events";
 import * as core from "#events/testing/mod.ts";
-import machineReboot from "../power/machine-reboot.ts";
-import powerCycle from "../power/power-cycle.ts";
-import powerOff from "../power/power-off.ts";
-import powerOn from "../power/power-on.ts";
-import wake from "../scaling/wake.ts";
+import sleep from "../scaling/sleep.ts";
 import { isRunbook } from "../shared/rules/traits.ts";
-import { acceptingOlderPorts } from "./older-ports.ts";
+import { onTestWorker, shareRuntime, withRunbooks } from "./runbooks.ts";
 
-/**
- * Adds the runbooks that steps such as `step.restart` start. Functions of an older API version get none, because their tests expect emitted
- * events to start no run.
- */
-function withRunbooks(spec: FunctionSpec, others: readonly FunctionSpec[] = []): readonly FunctionSpec[] {
-  if (spec.apiVersion !== 2) return others;
-  const isMissing = (runbook: FunctionSpec): boolean => ![spec, ...others].some(({ id, on }) => id === runbook.id || on === runbook.on);
-  return [...others, ...[powerCycle, machineReboot, powerOff, powerOn, wake].filter(isMissing).map(acceptingOlderPorts)];
+/** The options of `testRun`. */
+export interface TestRunOptions extends core.TestRunOptions {
+  /** Machines that are put to sleep before the run, so that `step.wake` or a scale-up can wake them. */
+  readonly asleep?: readonly string[];
+}
+
+type Guards<Rest extends unknown[]> = (runtime: Office, ...rest: Rest) => readonly Guard[];
+
+/** The same guards. A worker asks for them once, while it is created, which is the moment to share its runtime. */
+const sharingRuntime =
+  <Rest extends unknown[]>(guards: readonly Guard[] | Guards<Rest> = []): Guards<Rest> =>
+  (runtime, ...rest) => {
+    shareRuntime(runtime);
+    return typeof guards === "function" ? guards(runtime, ...rest) : guards;
+  };
+
+/** Runs the runbook `sleep` for each machine in `asleep`, and returns the store and the time with which the test continues. */
+async function putToSleep({ asleep = [], ports, store, time }: TestRunOptions): Promise<Pick<TestRunOptions, "store" | "time">> {
+  let shared = { ...(store && { store }), ...(time && { time }) };
+  for (const machine of asleep) {
+    const data = { machine, drain: true };
+    const run = await core.testRun(onTestWorker(sleep), { ...shared, data, ports, guards: sharingRuntime(), replay: false });
+    if (run.status !== "ok")
+      throw new LightsoutError("LO_FUNCTION", `The test cannot put ${machine} to sleep: ${run.reason}`, {
+        hint: "List only running workers of the fake world in asleep",
+      });
+    shared = { store: run.store, time: run.time };
+  }
+  return shared;
 }
 
 /** Marks a site's function as tested, so that its restarts follow the same rules in a test as in production. */
@@ -45,8 +62,13 @@ function withTimeBetweenReplays(spec: FunctionSpec): FunctionSpec {
  * @example
  * const { status, messages } = await testRun(nicStuck, { data: { machine: "worker-01" }, ports: { ...world.ports }, time });
  */
-export const testRun: typeof core.testRun = async (spec, options) => {
-  const run = await core.testRun(withTimeBetweenReplays(asTested(spec)), { ...options, others: withRunbooks(spec, options.others) });
+export const testRun = async (spec: FunctionSpec, options: TestRunOptions): Promise<core.TestRun> => {
+  const run = await core.testRun(withTimeBetweenReplays(asTested(spec)), {
+    ...options,
+    ...(options.asleep && (await putToSleep(options))),
+    guards: sharingRuntime(options.guards),
+    others: withRunbooks(spec, options.others),
+  });
   for (const warning of run.warnings) process.emitWarning(warning, "LightsoutWarning");
   return run;
 };
@@ -57,4 +79,9 @@ export const testRun: typeof core.testRun = async (spec, options) => {
  * await crashEverywhere(nicStuck, scenario, ({ world }) => assert.equal(world.machine("worker-01").did.on, 1));
  */
 export const crashEverywhere: typeof core.crashEverywhere = (spec, scenario, check, options) =>
-  core.crashEverywhere(asTested(spec), { ...scenario, others: withRunbooks(spec, scenario.others) }, check, options);
+  core.crashEverywhere(
+    asTested(spec),
+    { ...scenario, guards: sharingRuntime(scenario.guards), others: withRunbooks(spec, scenario.others) },
+    check,
+    options,
+  );

@@ -202,6 +202,8 @@ test("the function and the tests on the page about functions compile with the ty
   expect(files.map(({ name }) => name)).toEqual([
     "own/nic-stuck.ts",
     "own/nic-stuck.test.ts",
+    "own/canary-rollout.ts",
+    "own/canary-rollout.test.ts",
     "own/nightly-power.ts",
     "own/disk-ticket.ts",
     "own/cold-boot.ts",
@@ -220,7 +222,7 @@ test("doctor loads it, reports a function that cannot be loaded, and says where 
   writeFileSync(join(home, "lightsout.yaml"), configuration);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
   const { stdout } = await doctor();
-  expect(stdout).toMatch(/functions: .*own has cold-boot, disk-ticket, nic-stuck, nightly-power$/m);
+  expect(stdout).toMatch(/functions: .*own has canary-rollout, cold-boot, disk-ticket, nic-stuck, nightly-power$/m);
   expect(stdout).toContain(`config/example.yaml are in ${realpathSync(home)}/node_modules/lightsout/\n`);
   writeFileSync(join(home, "own/broken.ts"), "\nexport default {;");
   await expect(doctor()).rejects.toThrow(/✘ functions: .*broken\.ts:2: cannot be loaded/);

@@ -18,12 +18,15 @@ const options = [
   "FunctionOptions",
   "ScheduleOptions",
   "CommandOptions",
+  "InvokeOptions",
+  "InvokeResult",
   "RestartOptions",
   "PowerOffOptions",
   "WakeOptions",
   "NotifyOptions",
   "RunOptions",
 ];
+const testingTypes = ["TestRunOptions", "TestRun"];
 const commonPorts = ["inventory", "cluster", "power", "talos", "secrets"];
 
 /** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */
@@ -42,7 +45,7 @@ export function functionApi(): Record<string, string> {
       );
     const ports = membersOf("Ports").filter(({ name }) => commonPorts.includes(name));
     const events = Object.entries(lightsout).flatMap(([name, value]) => (builtinEvents.includes(value) ? name : []));
-    const documented = [...Object.values(calls).flat(), ...options, ...events, "FunctionStep", "Ports", "z"];
+    const documented = [...Object.values(calls).flat(), ...options, ...testingTypes, ...events, "FunctionStep", "Ports", "z"];
     const advanced = Map.groupBy(
       exports.filter(({ name }) => !documented.includes(name)),
       ({ entry }) => entry,
@@ -55,6 +58,7 @@ export function functionApi(): Record<string, string> {
       "api-options": options
         .map((name) => `### ${name}\n\n${describe(membersOf(name).filter((member) => !isDeprecated(checker, member)))}`)
         .join("\n\n"),
+      "api-test-options": testingTypes.map((name) => `### ${name}\n\n${describe(membersOf(name))}`).join("\n\n"),
       "api-steps": describe(membersOf("FunctionStep"), "step."),
       "api-ports": `${table(["port", "members"], portRows)}\n\nAdvanced ports: ${list(otherPorts)}.`,
       "api-events": list(events),

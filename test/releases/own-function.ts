@@ -1,5 +1,8 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { loadFunctions } from "#config/wire/functions.ts";
+import type { FunctionSpec } from "#events";
 
 /** The files end in `.txt`, so that no tool takes them for ours. */
 const folderOf = (version: string): string => join(import.meta.dirname, version, "own");
@@ -18,3 +21,14 @@ export const readOwnFunction = (version: string): Record<string, string> =>
   Object.fromEntries(
     readdirSync(folderOf(version)).map((name) => [name.replace(/\.txt$/, ""), readFileSync(join(folderOf(version), name), "utf8")]),
   );
+
+/** Loads one of a release's functions into this process. */
+export async function loadOwnFunction(version: string, id: string): Promise<FunctionSpec | undefined> {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-own-"));
+  try {
+    writeFileSync(join(folder, `${id}.mjs`), readOwnFunction(version)[`${id}.ts`] ?? "");
+    return (await loadFunctions(folder)).find((spec) => spec.id === id);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}

@@ -12,6 +12,8 @@ const templates: Readonly<Record<Template, { readonly does: string; readonly dat
     does: "powers machines off at 22:00 UTC and on at 06:00. Set your machines and time zone at its top",
     data: "at=2026-01-01T22:00:00Z",
   },
+  canary: { does: "upgrades Talos on one machine, checks it, and rolls the version out", data: "machine=worker-01 version=v1.14.0" },
+  rebuild: { does: "wipes a machine, reinstalls it over PXE and reports it in chat", data: "machine=worker-01" },
 };
 
 /** `functions new`: writes a function and its test, and prints how to run them. `functions link` only prepares the folder. */
@@ -21,11 +23,7 @@ export function functionsNewCommand(functions: Command, shell: Shell): void {
     .description("write a function and a passing test")
     .argument("<name>", "the name of the function and of its event, such as link-down")
     .option("--folder <folder>", "the folder of your functions", "own")
-    .addOption(
-      new Option("--template <template>", "restart a machine on an event, or power machines off every night")
-        .choices(Object.keys(templates))
-        .default("restart"),
-    )
+    .addOption(new Option("--template <template>", "the example to start from").choices(Object.keys(templates)).default("restart"))
     .action(
       shell.action(async (name: string, { folder, template }: { folder: string; template: Template }) => {
         if (!shell.hooks.newFunction)

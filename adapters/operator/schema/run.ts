@@ -124,6 +124,7 @@ export const runSummary = component<RunSummary>()(
       reason: z.string(),
       outcome: outcome.exactOptional(),
       guard: z.string().exactOptional().describe("the guard that is blocking the run"),
+      overdue: z.array(z.string()).exactOptional().describe("set if the run's sleeps outlast its timeout: its key and its machines"),
       stalled: z.string().exactOptional().describe("the error of the device for which a recovery waits"),
       hadNoEffect: z.literal(true).exactOptional().describe("the step at which the run is parked has certainly had no effect"),
       behind: z.string().exactOptional().describe("the run that must finish first"),

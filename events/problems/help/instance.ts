@@ -49,6 +49,16 @@ export const instanceHelp = {
       step("Pause your function until you have fixed its trigger", "lightsout functions pause <function>"),
     ],
   },
+  "function-overdue": {
+    meaning: "A run of your function keeps sleeping, and has outlasted its `timeout`. It continues until you cancel it.",
+    causes: "The function polls in a loop for something that does not happen.",
+    steps: [
+      step("See what the run is waiting for", "lightsout show <run>"),
+      step("Fix the cause, or cancel the run", "lightsout cancel <run>"),
+      step("If the cancelled run has left a machine off, return it to service", "lightsout power on <machine>"),
+    ],
+    notes: ["If the long wait is intended, raise the function's `timeout`, or pass `{ paused: true }` to its sleeps."],
+  },
   "function-budget": {
     meaning: "A function or program requested more restarts than the budget allows. The extra restarts were refused.",
     causes:

@@ -1,5 +1,5 @@
 import { type EventAbout, validEvent } from "../../bus/bus.ts";
-import { orderedBy } from "../../bus/chain.ts";
+import { orderedBy, type Provenance } from "../../bus/chain.ts";
 import { type EventDefinition, stableId } from "../../catalogue/define-event.ts";
 import { sourceOfRun } from "../../runs/journal.ts";
 import { isAdded } from "../../runs/restarts.ts";
@@ -15,7 +15,7 @@ const finalForEvents = ["LO_EVENT_INVALID", "LO_STORE_TOO_BIG"];
 /**
  * Publishes the event of a step. Repeating this after a crash starts no second run.
  *
- * @param how.isAuto the event does not count as an operator's request, even if the run's own event does
+ * @param how.provenance with `lsauto`, the event does not count as an operator's request, even if the run's own event does
  * @param how.takesEffect false leaves the desired power and the settings as they are
  */
 export async function emitEvent(
@@ -23,7 +23,7 @@ export async function emitEvent(
   step: string,
   event: EventDefinition,
   data: unknown,
-  { isAuto = false, takesEffect = true } = {},
+  { provenance: added = {}, takesEffect = true }: { readonly provenance?: Provenance; readonly takesEffect?: boolean } = {},
 ): Promise<Pick<EventAbout, "id" | "source">> {
   const { name, position, runtime } = context;
   // An event that will be refused must not take effect.
@@ -34,7 +34,7 @@ export async function emitEvent(
   const changed = isAdded(context.spec) ? changedAt(context) : undefined;
   const provenance = {
     ...inherited,
-    ...(isAuto && { lsauto: true as const }),
+    ...added,
     ...(changed !== undefined && { lschanged: new Date(changed).toISOString() }),
   };
   // If the event was sent before a crash, its run may have ended since. Do not set the desired power state again, because no run would
@@ -42,7 +42,7 @@ export async function emitEvent(
   const sent = event.intends ? await retryStore(context, () => runtime.bus.since(event, key, position)) : [];
   if (sent.some((item) => item.event.id === id)) return { id, source };
   if (takesEffect) {
-    const by = (isAuto ? undefined : orderedBy(context.event)) ?? source;
+    const by = (added.lsauto ? undefined : orderedBy(context.event)) ?? source;
     await retryStore(context, () => takeEffect(runtime, event, key, data, { id, by, emitted: true, isAuto: provenance.lsauto }));
   }
   await retryStore(context, () => runtime.bus.publish(event, valid, { id, source, actor, provenance, key }), finalForEvents);

@@ -48,16 +48,22 @@ async function parentCancelled({ event, journal, runtime: { site, store } }: Run
   return { kind: "finish", status: "cancelled", reason: `parent run ${by} was cancelled ${last.reason ?? ""}`.trim() };
 }
 
-/** Cancels the child runs of a cancelled run, except those that must bring their machine back. Idempotent. */
+/**
+ * Cancels the child runs of a cancelled run, except those that must bring their machine back. Idempotent.
+ *
+ * @param cleanupSteps the runs that these steps have started continue too
+ */
 export async function cancelChildren(
   runtime: Pick<RuntimeContext, "bus" | "picture" | "site" | "store">,
   { run }: RunName,
   reason: string | undefined,
+  cleanupSteps: readonly string[],
 ): Promise<void> {
   const { bus, picture, site, store } = runtime;
   const source = sourceOfRun(site, run);
+  const spared = new Set(cleanupSteps.map((step) => stableId(run, step)));
   for (const { value } of (await picture.records<RunSummary>("runs")).values()) {
-    if (value.event?.source !== source || value.status === "finished") continue;
+    if (value.event?.source !== source || value.status === "finished" || spared.has(value.event.id)) continue;
     if (mustBringBack((await readJournal(store, value.subject)).entries)) continue;
     const about = { run: value.run, reason: `the parent run was cancelled ${reason ?? ""}`.trim() };
     await bus.publish(runCancelRequested, about, { id: stableId("cancelled with", run, value.run), source });

@@ -20,6 +20,7 @@ import { noAnswer } from "./approve.ts";
 import { untilUnblocked } from "./blocked.ts";
 import { backInService, recordedEnd } from "./called-off.ts";
 import { claimMachine } from "./claim.ts";
+import { afterCleanup } from "./cleanup.ts";
 import { countedCrashes, isWaitingInStep, maxCrashes, noteExecuting } from "./crashes.ts";
 import { withDiagnosis } from "./diagnosis.ts";
 import { conductOf, withLocation } from "./faults.ts";
@@ -152,7 +153,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   } catch (error) {
     end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context.spec);
   }
-  if (end.kind === "finish") end = withCode(end, memory);
+  if (end.kind === "finish") end = afterCleanup(withCode(end, memory), memory);
   if (memory.open) end = await endOpenStep(memory, memory.open, end);
   return memory.over ? endOfError(memory.over) : end;
 }

@@ -14,6 +14,7 @@ import type { Json } from "../../util/json.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import { consequenceOf } from "../provenance.ts";
 import { endRound } from "../worker/recovery-rounds.ts";
+import { cleanupIn, emitsIn } from "./children.ts";
 import { cancelChildren } from "./endings.ts";
 import { noteLeftOff } from "./left-off.ts";
 import { needsQuarantine, quarantineCause } from "./marks.ts";
@@ -46,7 +47,8 @@ export async function epilogue(
   }
   await noteLeftOff(runtime, name, entries);
   if (spec?.skipIfRunning) await unregisterRun(runtime, spec, name);
-  if (status === "cancelled") await cancelChildren(runtime, name, reason);
+  const cleanup = cleanupIn(entries);
+  if (status === "cancelled" || cleanup) await cancelChildren(runtime, name, reason, emitsIn(cleanup ?? []));
   if (status === "failed") await deadLetter(runtime, name, entries, reason ?? "failed");
   await runtime.bus.publish(
     runFinished,
@@ -71,7 +73,7 @@ const heldBy = async ({ claims }: Pick<RuntimeContext, "claims">, { key, run }: 
  * its state. Idempotent. Every worker that releases the claim or passes it to another run must call this first.
  */
 export async function recordLeftovers(
-  runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "site" | "specs">,
+  runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "site" | "specs" | "store">,
   name: RunName,
   machine: string,
   entries: readonly Entry[],

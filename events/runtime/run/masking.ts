@@ -33,6 +33,7 @@ function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields)
 
 /** Returns a journal entry in the form in which it is stored, with its secrets masked or sealed. */
 export function maskFact(secrets: SiteSecrets, fact: Fact): Fact {
+  if (fact.is === "waiting" && fact.overdue) return { ...fact, overdue: secrets.whole.mask(fact.overdue) };
   if (fact.is === "obliged") return { ...fact, obligation: maskFields(secrets, fact.obligation) };
   if (fact.is === "finished" && fact.result) return { ...maskFields(secrets, fact), result: secrets.mask(fact.result) };
   if (fact.is !== "done" || fact.result === undefined) return maskFields(secrets, fact);
@@ -64,10 +65,10 @@ export function withMaskedArguments(step: FunctionStep, { journal, runtime, spec
     return isPlain(given) ? maskFields(secrets, given) : given;
   };
   const maskRest = (kind: string, rest: readonly unknown[]): readonly unknown[] => {
-    if (kind !== "emit") return rest.map((given) => maskArgument(kind, given));
-    const [event, data] = rest;
+    if (kind !== "emit" && kind !== "invoke") return rest.map((given) => maskArgument(kind, given));
+    const [event, data, ...options] = rest;
     // The bus seals the data of a site's own events.
-    return builtinEvents.includes(event as EventDefinition) ? [event, maskArgument(kind, secrets.whole.mask(data))] : rest;
+    return builtinEvents.includes(event as EventDefinition) ? [event, maskArgument(kind, secrets.whole.mask(data)), ...options] : rest;
   };
   const members = Object.entries(step).map(([kind, member]) => {
     if (typeof member !== "function") return [kind, member];

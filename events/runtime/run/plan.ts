@@ -1,5 +1,5 @@
 import { validEvent } from "../../bus/bus.ts";
-import { extendChain } from "../../bus/chain.ts";
+import { extendChain, type Provenance } from "../../bus/chain.ts";
 import type { Incoming } from "../../catalogue/define-event.ts";
 import { definitionOf, ownerOf } from "../../catalogue/shadowing.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation } from "../../runs/function.ts";
@@ -14,7 +14,7 @@ import type { FunctionStep } from "../function-step.ts";
 import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
-import { machineSteps } from "./machine-requests.ts";
+import { depthOf, requestSteps, targetOf } from "./child-requests.ts";
 import { secretsOf } from "./masking.ts";
 import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
 
@@ -51,8 +51,8 @@ export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Pr
   return Promise.all(specs.map(async (spec) => secretsOf(runtime, spec).mask(await planFunction(runtime, spec, incoming))));
 }
 
-/** @param lschain the functions that would request this run */
-async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming, lschain?: string): Promise<Plan> {
+/** @param provenance names the functions that would request this run */
+async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming, provenance?: Provenance): Promise<Plan> {
   const { data, key } = await validEvent(spec.on, incoming.data);
   const event = eventFor(spec, {
     specversion: "1.0",
@@ -65,7 +65,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     ...ownerOf(runtime.bus.known, spec.on),
     ...(incoming.actor === undefined ? {} : { lsactor: incoming.actor }),
     ...(incoming.isProgram && { lsauto: true }),
-    ...(lschain && { lschain }),
+    ...provenance,
     data,
   });
   const steps: PlannedStep[] = [];
@@ -165,16 +165,17 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       if (what) add({ step: name, what }, { matters: true, says: what });
       return { by: "plan" };
     },
-    ...machineSteps(runtime, spec, async (name, { data, isOrder, runbook }) => {
-      const isUnattended = !isOrder || event.lsauto;
-      const request = { ...incoming, ...(isUnattended && { isProgram: true }), data };
-      const child = await planFunction(runtime, runbook, request, extendChain(event, spec.id, "plan"));
+    ...requestSteps(spec, async (name, request) => {
+      const isUnattended = !request.isOrder || event.lsauto;
+      const sent = { ...incoming, ...(isUnattended && { isProgram: true }), data: request.data };
+      const chain = { lschain: extendChain(event, spec.id, "plan"), ...depthOf(request, event) };
+      const child = await planFunction(runtime, targetOf(request, runtime.specs, spec), sent, chain);
       for (const one of child.steps)
         steps.push({ ...one, step: `${name}: ${one.step}`, ...(one.title && { title: `${stepTitle(spec, name)}: ${one.title}` }) });
       if (child.fails !== undefined) throw new RefusedError(child.fails);
       if (child.stops !== undefined) held.push(`${stepTitle(spec, name)}: ${child.stops}`);
       acted = true;
-      return { run: "plan" };
+      return { run: "plan", ...(child.needless !== undefined && { code: "needless" as const }), result: child.needless ?? "planned" };
     }),
     async notify(name, text) {
       add({ step: name, what: `sends the message ${JSON.stringify(text)}` });

@@ -4,7 +4,7 @@ import { functionsIn } from "../../bus/chain.ts";
 import type { StoredCloudEvent } from "../../catalogue/define-event.ts";
 import { reviveRequested } from "../../catalogue/power.ts";
 import { alertEnded } from "../../catalogue/run.ts";
-import { isBuiltinThat } from "../../catalogue/shadowing.ts";
+import { builtinEvents, isBuiltinThat, isEventOf } from "../../catalogue/shadowing.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
 import { type Entry, journalSubject, runOfSource } from "../../runs/journal.ts";
 import { lastAct, openObligations } from "../../runs/journal-queries.ts";
@@ -33,19 +33,38 @@ export function isAutomaticRestart(spec: FunctionSpec, event: StoredCloudEvent, 
 }
 
 /** The site's function that wants the run's restart: the run's own function, or the one that has requested the run. */
-export const requesterOf = (spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined =>
+const requesterOf = (spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined =>
   isAdded(spec) ? spec : siteEmitter({ event }, specs);
 
-/** Returns the `started` entry of the run of the site's function that wants this run's restart, or `undefined` if there is no such run. */
-export async function originOf({ event, journal, runtime, spec }: RunContext): Promise<Started | undefined> {
-  const [own] = journal.entries;
-  const { specs } = runtime;
-  if (own?.is !== "started" || !requesterOf(spec, event, specs) || !isAutomaticRestart(spec, event, specs)) return undefined;
-  return isAdded(spec) ? own : await parentOf(runtime, own);
+/** A run, open or finished, as far as it is needed to find its origin. */
+export interface TracedRun {
+  readonly runtime: Pick<RuntimeContext, "site" | "specs" | "store">;
+  readonly spec: FunctionSpec;
+  readonly journal: { readonly entries: readonly Entry[] };
 }
 
+/**
+ * Returns the `started` entry of the run of the site's function that wants this run's restart, or `undefined` if there is no such run. An
+ * invoked function works for its caller, so the origin is the first caller.
+ */
+export async function originOf({ journal, runtime, spec }: TracedRun): Promise<Started | undefined> {
+  const [own] = journal.entries;
+  const { specs } = runtime;
+  if (own?.is !== "started" || !requesterOf(spec, own.event, specs) || !isAutomaticRestart(spec, own.event, specs)) return undefined;
+  let origin = isAdded(spec) ? own : await parentOf(runtime, own);
+  while (origin && isInvoked(origin)) {
+    const caller = await parentOf(runtime, origin);
+    if (!caller) break;
+    origin = caller;
+  }
+  return origin;
+}
+
+/** Whether the run of a site's function was invoked. On a built-in event it is only a hook, for which nobody waits. */
+const isInvoked = ({ event }: Started): boolean => event.lsinvoked !== undefined && !builtinEvents.some((one) => isEventOf(one, event));
+
 /** Returns the `started` entry of the run that emitted this run's event. */
-export async function parentOf({ site, store }: RuntimeContext, { event }: Started): Promise<Started | undefined> {
+export async function parentOf({ site, store }: TracedRun["runtime"], { event }: Started): Promise<Started | undefined> {
   const run = runOfSource(site, event.source);
   const id = functionsIn(event).at(-1);
   const [record] = run === undefined || id === undefined ? [] : await store.log.read("journal", journalSubject(id, run), { limit: 1 });
@@ -56,7 +75,7 @@ export async function parentOf({ site, store }: RuntimeContext, { event }: Start
 /** Whether a guarded step is a drain. A drain only prepares a restart, so it does not count as a change that the restart has to apply. */
 export const isDrain = (step: string): boolean => /\bdrain\b/.test(step);
 
-const isChange = (entry: Entry): boolean => entry.is === "done" && entry.effect === "change";
+export const isChange = (entry: Entry): boolean => entry.is === "done" && entry.effect === "change";
 
 /** When the site's function last made a change of its own, which the restart may have to apply. */
 export function changedAt({ event, journal }: Pick<RunContext, "event" | "journal">): number | undefined {

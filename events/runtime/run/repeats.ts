@@ -1,10 +1,9 @@
 // A restart that did not help is repeated only with a person's approval.
 import { eventSubject } from "../../bus/bus.ts";
 import { functionsIn } from "../../bus/chain.ts";
-import type { StoredCloudEvent } from "../../catalogue/define-event.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
 import { withValidApprovals } from "../../runs/interruptions.ts";
-import { type Entry, journalSubject, runIdOf, runOfSource, type Verdict } from "../../runs/journal.ts";
+import { type Entry, journalSubject, runIdOf, type Verdict } from "../../runs/journal.ts";
 import { countRestarts, hasActed, lastStart, outcomeOf } from "../../runs/journal-queries.ts";
 import { type Answered, isAdded, nextAnswered, quietMs } from "../../runs/restarts.ts";
 import type { LedgerEntry } from "../../state/ledger.ts";
@@ -14,7 +13,7 @@ import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
 import { reasonGone } from "./called-off.ts";
-import { changedAt, isAutomaticRestart, originOf, requesterOf, type Started } from "./reason.ts";
+import { changedAt, originOf, type Started, type TracedRun } from "./reason.ts";
 import { retryStore } from "./waits.ts";
 
 const step = "repeat the restart";
@@ -30,11 +29,15 @@ export interface Repeat {
  * Returns the function that wants the run's restart, unless its author has already set how often it may restart, with a schedule or a
  * `limit`.
  */
-function watchedRequester(spec: FunctionSpec, event: StoredCloudEvent, specs: readonly FunctionSpec[]): FunctionSpec | undefined {
-  const requester = requesterOf(spec, event, specs);
-  if (!requester || !isAutomaticRestart(spec, event, specs)) return undefined;
-  const causes = [...functionsIn(event), spec.id];
-  return specs.some((one) => isAdded(one) && causes.includes(one.id) && (one.limit || one.on.schedule)) ? undefined : requester;
+async function watchedRequester(run: TracedRun): Promise<Omit<Repeat, "answered"> | undefined> {
+  const { specs } = run.runtime;
+  const [own] = run.journal.entries;
+  const origin = await originOf(run);
+  const requester = specs.find(({ id }) => id === origin?.function);
+  if (own?.is !== "started" || !origin || !requester) return undefined;
+  const causes = [...functionsIn(own.event), run.spec.id];
+  const hasOwnPace = specs.some((one) => isAdded(one) && causes.includes(one.id) && (one.limit || one.on.schedule));
+  return hasOwnPace ? undefined : { origin, requester };
 }
 
 function withAnswered(entry: LedgerEntry, id: string, next: Answered | undefined): LedgerEntry {
@@ -46,20 +49,21 @@ function withAnswered(entry: LedgerEntry, id: string, next: Answered | undefined
 
 /** Records that a finished run has restarted its machine for a site's function. Idempotent. */
 export async function noteAnswered(
-  { ledger, site, specs }: Pick<RuntimeContext, "ledger" | "site" | "specs">,
+  runtime: Pick<RuntimeContext, "ledger" | "site" | "specs" | "store">,
   name: RunName,
   machine: string,
   entries: readonly Entry[],
 ): Promise<void> {
-  const started = entries[0];
+  const { ledger, site, specs } = runtime;
   const finished = entries.at(-1);
   const spec = specs.find(({ id }) => id === name.function);
-  if (!spec || started?.is !== "started" || finished?.is !== "finished" || finished.code === "needless") return;
-  const requester = watchedRequester(spec, started.event, specs);
-  const start = requester && countRestarts(entries) > 0 ? lastStart(entries) : undefined;
+  if (!spec || finished?.is !== "finished" || finished.code === "needless") return;
+  const watched = await watchedRequester({ runtime, spec, journal: { entries } });
+  const start = watched && countRestarts(entries) > 0 ? lastStart(entries) : undefined;
   const position = start && outcomeOf(entries, start)?.position;
-  if (!requester || position === undefined) return;
-  const run = requester === spec ? name.run : (runOfSource(site, started.event.source) ?? name.run);
+  if (!watched || position === undefined) return;
+  const { origin, requester } = watched;
+  const run = runIdOf(site, origin.function, origin.event.source, origin.event.id);
   await ledger.change(machine, (now) => {
     const isKnown = (now.answered?.[requester.id]?.position ?? -1) >= position;
     return isKnown ? now : withAnswered(now, requester.id, { run, at: finished.at, position });
@@ -97,12 +101,13 @@ const didNotHelp = ({ answered, requester }: Pick<Repeat, "answered" | "requeste
  * that one series of events causes only one approval request.
  */
 export async function repeatOf(context: RunContext): Promise<Repeat | undefined> {
-  const { event, journal, name, runtime, spec } = context;
-  const requester = watchedRequester(spec, event, runtime.specs);
-  if (!requester || hasActed(journal.entries) || decisionIn(journal.entries)?.approved) return undefined;
-  const origin = await retryStore(context, () => originOf(context));
+  const { journal, name, runtime, spec } = context;
+  if (hasActed(journal.entries) || decisionIn(journal.entries)?.approved) return undefined;
+  const watched = await retryStore(context, () => watchedRequester(context));
+  if (!watched) return undefined;
+  const { origin, requester } = watched;
   // A function that sends its event to itself repeats on purpose, like a scheduled function.
-  if (!origin || functionsIn(origin.event).at(-1) === requester.id) return undefined;
+  if (functionsIn(origin.event).at(-1) === requester.id) return undefined;
   const isAsking = journal.entries.some((entry) => entry.is === "asked" && entry.step === step);
   const answered = await retryStore(context, () => catchUp(context, requester, origin, isAsking));
   // One run of a function may restart a machine several times on purpose.
@@ -119,14 +124,15 @@ export async function repeatOf(context: RunContext): Promise<Repeat | undefined>
 
 /** Ends a run that would wait for its machine while the run that holds the machine is requesting approval for the same restart. */
 export async function endIfAsking(context: RunContext, holder: { readonly run: string }, entries: readonly Entry[]): Promise<void> {
-  const { event, journal, name, runtime, spec } = context;
-  const requester = watchedRequester(spec, event, runtime.specs);
-  if (!requester || hasActed(journal.entries) || decisionIn(entries)) return;
+  const { journal, name, runtime } = context;
+  if (hasActed(journal.entries) || decisionIn(entries)) return;
+  const watched = await retryStore(context, () => watchedRequester(context));
+  if (!watched) return;
+  const { origin, requester } = watched;
   const { answered: all } = await retryStore(context, () => runtime.ledger.of(name.key));
   const answered = all?.[requester.id];
   if (answered?.asked?.run !== holder.run) return;
-  const origin = await retryStore(context, () => originOf(context));
-  if (origin) await retryStore(context, () => catchUp(context, requester, origin, true));
+  await retryStore(context, () => catchUp(context, requester, origin, true));
   throw notAskedAgain({ answered, requester }, name.key, `Run ${holder.run} is waiting to repeat it`);
 }
 

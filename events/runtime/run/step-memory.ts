@@ -25,6 +25,8 @@ export interface StepMemory {
   /** The code that the handler has set with `step.endsAs` since its last step. */
   code: OutcomeCode | undefined;
   result?: string | undefined;
+  /** Set when the handler has passed a step whose child run an operator cancelled. */
+  cancellation?: { readonly error: Error; readonly reason: string; hasCleanupFailed?: true };
 }
 
 /**

@@ -16,6 +16,9 @@ import type { FunctionStep } from "../function-step.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
+import { machineIn } from "./child-requests.ts";
+import { childSteps } from "./child-steps.ts";
+import { withCleanupRules } from "./cleanup.ts";
 import { emitEvent } from "./emit.ts";
 import { inSlot, unlessEnded } from "./limited-work.ts";
 import { defaultLimitMs } from "./limits.ts";
@@ -23,8 +26,8 @@ import { withMaskedArguments } from "./masking.ts";
 import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import { isDrain } from "./reason.ts";
-import { childSteps } from "./restart.ts";
 import { needlessEnd } from "./restarted.ts";
+import { createSleeps } from "./sleeps.ts";
 import { followStall } from "./stall.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { supervise } from "./supervised.ts";
@@ -41,6 +44,7 @@ export function createStep(memory: StepMemory): FunctionStep {
   const { clock } = runtime;
   const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
   const reads = new Set<string>();
+  const { noteWork, sleep } = createSleeps(memory);
   const noted = (effect: "change" | "event") => (isAdded(context.spec) ? { effect } : {});
 
   const step: FunctionStep = {
@@ -85,7 +89,11 @@ export function createStep(memory: StepMemory): FunctionStep {
         return result;
       }),
 
-    act: (name, act, options) => memory.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
+    act: (name, act, options) =>
+      memory.enter(name, () => {
+        noteWork(act.verb, act.machine);
+        return actStep(context, name, act, options?.attempts ?? 2);
+      }),
 
     until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout, paused, timeout }) =>
       memory.enter(name, async () => {
@@ -138,18 +146,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         }
       }),
 
-    sleep: (name, duration, { paused, since } = {}) =>
-      memory.enter(name, async () => {
-        if (memory.done(name)) return;
-        const untimed = paused === undefined && !context.spec.countsSleeps ? true : undefined;
-        const { left } = await countdown(context, name, milliseconds(duration), { since, untimed });
-        if (paused) await context.journal.append({ is: "waiting", step: name, reason: name, paused });
-        while (left() > 0) {
-          await control.wait(left());
-          control.boundary();
-        }
-        await memory.record(name, undefined);
-      }),
+    sleep,
 
     waitFor: (name, wanted, { within, where }) =>
       memory.enter(name, async () => {
@@ -176,12 +173,13 @@ export function createStep(memory: StepMemory): FunctionStep {
 
     approve: (name, options) => memory.enter(name, () => approveStep(memory, name, options)),
 
-    ...childSteps(memory),
+    ...childSteps(memory, noteWork),
 
     notify: (name, text, options) => memory.enter(name, () => notifyStep(memory, name, text, options)),
 
     emit: (name, event, data) =>
       memory.enter(name, async () => {
+        noteWork(event.type, machineIn(data));
         if (memory.done(name, true)) return;
         const { key } = await validEvent(event, data);
         if (event.intends && context.spec.acts.length > 0 && key === context.name.key) {
@@ -198,7 +196,7 @@ export function createStep(memory: StepMemory): FunctionStep {
       }),
   };
   if (context.spec.own) supervise(step, memory);
-  return withMaskedArguments(step, context);
+  return withMaskedArguments(withCleanupRules(step, memory), context);
 }
 
 /** `where` is awaited, like every callback of site code, because that code may be in another process. */

@@ -13,7 +13,7 @@ import { createLoopLimits } from "./loop-limits.ts";
 
 /** Whether an event starts a run of the function. The end of one of the function's own runs does not, nor does the end of an idle run. */
 export function triggers(spec: FunctionSpec, event: StoredCloudEvent): boolean {
-  if (!isEventOf(spec.on, event)) return false;
+  if (!isEventOf(spec.on, event) || spec.startsFor?.(event) === false) return false;
   if (spec.on !== runFinished && spec.on !== runParked) return true;
   const ended = event.data as { readonly function: string; readonly idle?: true };
   return ended.function !== spec.id && !ended.idle;

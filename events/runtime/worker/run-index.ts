@@ -7,8 +7,10 @@ import { switchedIn } from "../../runs/power-latest.ts";
 import { eventInSummary, type RunSummary, type Runs } from "../../runs/runs.ts";
 import { hadNoEffect, stallOf } from "../../runs/stalls.ts";
 import { titledReason } from "../../runs/step-titles.ts";
+import { present } from "../../util/json.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
+import { overdueIn } from "../run/sleeps.ts";
 
 /** Writes what one run is doing to the index. */
 export interface IndexWriter {
@@ -64,6 +66,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     ...(state.behind === undefined ? {} : { behind: state.behind }),
     ...stepOf(state),
     ...obstacleOf(state),
+    ...(state.status !== "finished" && !context.spec.countsSleeps && present({ overdue: overdueIn(journal.entries) })),
     ...(state.nextWake === undefined ? {} : { nextWake: new Date(state.nextWake).toISOString() }),
     startedAt: new Date(journal.entries[0]?.at ?? runtime.clock.now()).toISOString(),
     updatedAt: new Date(runtime.clock.now()).toISOString(),

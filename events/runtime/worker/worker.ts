@@ -126,6 +126,7 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
     localProblems,
     attention: withLocalProblems(records.attention, localProblems, clock),
     specs: functions,
+    check,
     secrets,
     precedence: typeof precedence === "function" ? precedence : precedenceOf(precedence),
   };

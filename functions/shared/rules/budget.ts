@@ -80,10 +80,12 @@ const fleetBudgets = {
 const machineKey = (machine: string): string => `machine/${machine}`;
 const fleetRates = ({ fleet, siteFleet }: Limit): Rate[] => [fleet ?? [], siteFleet ?? []].flat();
 
+/** The keys of the site's budgets that a run on this machine may use, without the limits of functions. */
+export const siteBudgetKeysOf = (machine: string): string[] => [machineKey(machine), ...Object.values(fleetBudgets).map(({ key }) => key)];
+
 /** The keys of all budgets that a run on this machine may use. */
 export const budgetKeysOf = (machine: string, specs: readonly FunctionSpec[]): string[] => [
-  machineKey(machine),
-  ...Object.values(fleetBudgets).map(({ key }) => key),
+  ...siteBudgetKeysOf(machine),
   ...withLimit(specs)
     .flatMap((spec) => limitsOf(spec, machine))
     .map(({ key }) => key),
