@@ -54,8 +54,10 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
 
     scene.host("gpu-02").faults.hang = true;
     await sees(page, "gpu-01 and gpu-02 are down.");
+    await page.locator(".say", { hasText: "Recovery is paused" }).waitFor();
     await cardOf(page, "gpu-02").getByRole("button", { name: "Recover" }).tap();
     await page.locator("dialog").getByRole("button", { name: "Recover" }).tap();
+    await page.waitForURL(/#\/runs\//);
     await scene.until("its recovery starts", () => scene.run("gpu-02", "recover"));
 
     await page.goto(`${scene.lightsout.url}/#/machines/gpu-01`);

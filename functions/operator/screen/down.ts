@@ -1,7 +1,8 @@
 import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
 import type { DownCard, Tile } from "#adapters/operator/port.ts";
-import { type AttentionEntry, cached, ignoreDeviceFailure, kindOfEntry, manualFenceOf, memoize, timeoutOn, withinOr } from "#events";
+import { type AttentionEntry, cached, ignoreDeviceFailure, manualFenceOf, memoize, timeoutOn, withinOr } from "#events";
 import type { MachineFacts } from "../../shared/fleet/status.ts";
+import { readAdvice } from "../advice.ts";
 import type { FleetSources } from "../fleet-view.ts";
 import { silenceOf } from "../silence.ts";
 import { timeOf } from "./tiles.ts";
@@ -31,28 +32,40 @@ export function firstDown(tiles: readonly Tile[], attention: readonly AttentionE
     .slice(0, maxCards);
 }
 
-export type ReadDownCard = (facts: MachineFacts, attention: readonly AttentionEntry[]) => Promise<DownCard>;
+export type ReadDownCards = (machines: readonly MachineFacts[], attention: readonly AttentionEntry[]) => Promise<DownCard[]>;
 
-/** Returns a function that reads the card of a machine that is down. It asks the cluster for pods, but never the machine or its BMC. */
-export function createDownCards(sources: FleetSources): ReadDownCard {
+/** Returns a function that reads the cards of machines that are down. It asks the cluster for pods, but never a machine or its BMC. */
+export function createDownCards(sources: FleetSources): ReadDownCards {
   const podReaderOf = memoize((machine) => createPodReader(machine, sources), 100);
-  return async (facts, attention) => {
-    const { incident, machine, node, run } = facts;
-    const { name } = machine;
-    const own = attention.filter((entry) => entry.machines.length === 1 && entry.machines[0] === name && kindOfEntry(entry) !== "question");
-    const problem = own.find(({ down }) => down);
-    return {
-      machine: name,
-      since: incident?.openedAt ?? timeOf(node?.readySince),
-      pods: facts.cluster === "answers" ? await podReaderOf(name)() : undefined,
-      problem: problem?.id,
-      graceEndsAt: timeOf((await silenceOf(facts, sources))?.until),
-      poweredOnAt: run?.switched?.to === "on" ? timeOf(run.switched.at) : undefined,
-      manualFence: manualFenceOf(incident)?.stage,
-      advice: problem?.advice ?? [],
+  const readPods = async ({ cluster, incident, machine }: MachineFacts): Promise<DownCard["pods"]> => {
+    const fence = manualFenceOf(incident);
+    // A request to unplug names the same pods here as in its notification.
+    if (fence?.stage === "unplug") return shortList(fence.pods);
+    return cluster === "answers" ? podReaderOf(machine.name)() : undefined;
+  };
+  return async (machines, attention) => {
+    const advice = await readAdvice(sources, machines, attention);
+    const readCard = async (facts: MachineFacts): Promise<DownCard> => {
+      const { incident, machine, node, run } = facts;
+      return {
+        machine: machine.name,
+        since: incident?.openedAt ?? timeOf(node?.readySince),
+        pods: await readPods(facts),
+        problem: attention.find((entry) => isOutageOf(machine.name, entry))?.id,
+        graceEndsAt: timeOf((await silenceOf(facts, sources))?.until),
+        poweredOnAt: run?.switched?.to === "on" ? timeOf(run.switched.at) : undefined,
+        manualFence: manualFenceOf(incident)?.stage,
+        advice: advice.get(machine.name) ?? [],
+      };
     };
+    return Promise.all(machines.map(readCard));
   };
 }
+
+const isOutageOf = (machine: string, { down, kind, machines }: AttentionEntry): boolean =>
+  machines.length === 1 && machines[0] === machine && kind !== "question" && (down === true || kind === "down");
+
+const shortList = (names: readonly string[]): DownCard["pods"] => ({ names: names.slice(0, maxPodNames), total: names.length });
 
 function createPodReader(machine: string, { ports, runtime: { clock } }: FleetSources): () => Promise<DownCard["pods"]> {
   let last: DownCard["pods"];
@@ -77,5 +90,5 @@ function stuckPods(pods: readonly OwnedPod[]): DownCard["pods"] {
     .filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !isReplaced(pod))
     .sort((a, b) => Number(b.hasStorage) - Number(a.hasStorage))
     .map(({ name, namespace }) => `${namespace}/${name}`);
-  return { names: names.slice(0, maxPodNames), total: names.length };
+  return shortList(names);
 }

@@ -27,15 +27,16 @@ export function createScreen(sources: ScreenSources): ScreenApi {
   const { operator, ports, runs, runtime } = sources;
   const { clock, site, store } = runtime;
   const traitsOf = traitsById(runtime.specs);
-  const readDownCard = createDownCards(sources);
-  const board = untilChanged(runtime, createBoard(sources, readDownCard));
+  const readDownCards = createDownCards(sources);
+  const board = untilChanged(runtime, createBoard(sources, readDownCards));
   /** The board has cards only for the first few machines. */
   const downCardOf = async (name: string): Promise<DownCard | undefined> => {
     const { attention, down, machines } = await board();
     const listed = down.find(({ machine }) => machine === name);
     if (listed || !machines.find(({ id }) => id === name)?.down) return listed;
     const factsOf = await readShownFacts(sources, { nodes: nodesSeen(ports.cluster) });
-    return readDownCard(factsOf(ports.inventory.machine(name)), attention);
+    const [card] = await readDownCards([factsOf(ports.inventory.machine(name))], attention);
+    return card;
   };
   return {
     now: () => Math.round(clock.now()),

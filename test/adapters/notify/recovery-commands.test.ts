@@ -3,6 +3,8 @@ import { menuItems } from "#adapters/chat/port.ts";
 import { triggerMistake } from "#config/wire/function-triggers.ts";
 import { commandText, confirmOffCommand } from "#events";
 import { defineCommand, defineFunction } from "#functions/mod.ts";
+import { startPods } from "#test/ordinary/pods.ts";
+import { minutes, onCall, withRig } from "#test/ordinary/rig.ts";
 import { startPeople } from "./site.ts";
 
 test("recover starts only for an operator who has just seen the plan", async () => {
@@ -44,6 +46,24 @@ test("attest needs an operator and the machine's name, and has no effect on a ma
   }
   expect(await phones.write("kim", pasted, { id: pasted })).toContain("already handled");
 });
+
+test("chat alone frees the database of a hung machine without a BMC", () =>
+  withRig({ targetKeys: { bmc: undefined } }, async (rig) => {
+    const { box, clock, phones } = rig;
+    startPods(rig);
+    box.hang();
+    await clock.sleep(15 * minutes);
+    expect(await phones.write(onCall, "recover w-01")).toMatch(/no BMC.*To start/s);
+    const offered = phones
+      .of(onCall)
+      .flatMap(({ lines }) => lines)
+      .find((line) => line.startsWith("lightsout attest"));
+    box.press("off");
+    expect(box.node.taintedAt).toBeUndefined();
+    expect(await phones.write(onCall, offered)).toContain("Leave it unplugged");
+    await clock.sleep(minutes);
+    expect(box.node.taintedAt).toBeDefined();
+  }));
 
 test("a site keeps its own commands named recover and attest", async () => {
   const names = ["recover", "attest"];

@@ -11,7 +11,7 @@ export function downCards(board: Board, askingRun: string | undefined): View {
   if (board.down.length === 0) return undefined;
   const others = board.machines.filter(({ down }) => down).length - board.down.length;
   return html`<div class="down-cards">
-    ${board.down.map((card) => downCard(card, board, askingRun))}
+    ${board.down.map((card, index) => downCard(card, board, askingRun, board.down[index - 1]))}
     ${others > 0 && html`<a class="to" href="#/machines">${count(others, "more machine is", "more machines are")} down</a>`}
   </div>`;
 }
@@ -20,13 +20,15 @@ export function downCards(board: Board, askingRun: string | undefined): View {
  * A machine that is down: its stuck pods, what Lightsout is doing, and what you can do.
  *
  * @param askingRun the run whose approval request follows the card, and has the buttons
+ * @param above the card above this one, whose manual step is not repeated
  */
-export function downCard(card: DownCard, { attention, runs }: Board, askingRun: string | undefined): View {
-  const { advice, machine, pods, since } = card;
+export function downCard(card: DownCard, { attention, runs }: Board, askingRun: string | undefined, above?: DownCard): View {
+  const { machine, pods, since } = card;
   const runId = tiles.value.get(machine)?.run;
   const run = runs.find(({ id }) => id === runId);
   const problem = attention.find(({ id }) => id === card.problem);
-  const manual = advice.find(({ is }) => is === "manual");
+  const manual = manualStepOf(card);
+  const isRepeated = above !== undefined && manualStepOf(above) === manual;
   const isAsked = run?.status === "asking" && run.id === askingRun;
   // The problem of a manual fence names the stuck pods, which have their own row.
   const cause = card.manualFence ? problem?.why : joined([problem?.what, problem?.why && capital(problem.why)], ". ");
@@ -41,11 +43,13 @@ export function downCard(card: DownCard, { attention, runs }: Board, askingRun: 
       ${row("Lightsout", activityText(card, run))}
       ${!isAsked && row("Next step", run && nextStepText(card, run))}
     </dl>
-    ${manual && !isAsked && html`<p class="manual"><b>Manual step:</b> ${manual.text}.</p>`}
+    ${manual && !isAsked && html`<p class="manual"><b>Manual step:</b> ${isRepeated ? "The same as above" : manual}.</p>`}
     ${!isAsked && html`<div class="btns">${buttons(card, run)}</div>`}
     ${problem && troubleshooting(problem)}
   </section>`;
 }
+
+const manualStepOf = ({ advice }: DownCard): string | undefined => advice.find(({ is }) => is === "manual")?.text;
 
 const row = (label: string, value: View): View => value && html`<dt>${label}</dt><dd>${value}</dd>`;
 

@@ -70,6 +70,9 @@ export function markOfEntry(entry: AttentionEntry): Mark {
 
 export const isDrift = ({ kind }: AttentionEntry): boolean => kind === "drift" || kind === "firmware-drift";
 
+/** Whether the problem reports what a machine's `versions.drift` also says. */
+export const isVersionDrift = ({ id }: AttentionEntry): boolean => /^drift\/(talos|kubernetes)/.test(id);
+
 /** Something that needs a person, with its commands. */
 export function attentionLine(entry: AttentionEntry): Line {
   const { actions, commands, hands, id, machines, run, since, what, why } = entry;

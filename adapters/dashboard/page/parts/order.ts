@@ -2,7 +2,7 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 import { type Call, messageOf } from "../api.ts";
 import { isLive, mayAct, now, tiles } from "../live.ts";
-import { type Field, freeze, type Order, type Values, version } from "../orders.ts";
+import { type Field, freeze, type Order, orders, type Values, version } from "../orders.ts";
 import { toRun } from "../route.ts";
 import { noteBriefly, notice, send, sendToEach, series } from "../sending.ts";
 import { clock, count, joined, some } from "../words.ts";
@@ -11,11 +11,12 @@ import { html, problem, type View } from "./marks.ts";
 import { preview, usePlans } from "./preview.ts";
 import { upgradeText } from "./versions.ts";
 
+const newId = (): string => crypto.getRandomValues(new Uint32Array(4)).join("-");
 const nameOf = (targets: readonly string[]) => (targets.length === 1 ? targets[0] : count(targets.length, "machine"));
 
 /** Opens the dialog of an order. Its targets are fixed from now on, whatever happens to the list behind it. */
 export function openOrder(order: Order, targets: readonly string[] = [""]): void {
-  const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  const id = newId();
   const target = joined([order.scope !== "machine" && order.scope, nameOf(targets)], " ");
   openDialog(joined([order.label, target], ": "), h(OrderForm, { order, targets, id, asOf: new Date(now.value).toISOString() }));
 }
@@ -80,8 +81,10 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
     setState({ busy: true });
     try {
       const [first = ""] = going;
+      // A confirmation that had no effect is stored all the same, so a second attempt must not count as a duplicate.
+      const requestId = order === orders.attest ? newId() : id;
       if (isSeries) void sendToEach(order.label, going, requestOf, id);
-      else await sendOne(order, first, (many && order.together?.(going, given)) || requestOf(first), id);
+      else await sendOne(order, first, (many && order.together?.(going, given)) || requestOf(first), requestId);
       closeDialog();
     } catch (error) {
       setState({ error: messageOf(error) });

@@ -8,7 +8,7 @@ import { diagnosisLines } from "../parts/diagnosis.ts";
 import { downCard } from "../parts/down.ts";
 import { freezeEntry } from "../parts/freeze.ts";
 import { faultyParts, hardware } from "../parts/hardware.ts";
-import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
+import { attentionLine, isVersionDrift, type Line, lines, runLine } from "../parts/lines.ts";
 import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn, verdictList } from "../parts/preview.ts";
@@ -41,7 +41,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         holdText(hold, tile),
         hold.scope !== "machine" && orderButton(release(hold.scope), [hold.name], ""),
       )
-    : say(tile.state, sentence(tile, board), !card && reasonOf(tile, board, story, why, problems));
+    : say(tile.state, sentence(tile, board), !card?.problem && reasonOf(tile, board, story, why, problems));
   return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
     ${shown ? sayQuestion(shown) : top}
     ${card && downCard(card, board, shown?.card.run)}
@@ -104,7 +104,7 @@ function reasonOf(
   const parts = [
     cause && capital(cause),
     cause ? tile.why : (tile.state === "fault" && !why?.attention.length && tile.why) || (!isListed && answer),
-    tile.versions.drift && `It ${tile.versions.drift}`,
+    tile.versions.drift && !problems.some(isVersionDrift) && `It ${tile.versions.drift}`,
   ];
   return parts.filter(Boolean).map((part, index) => html`${index > 0 && html`<br />`}${part}`);
 }

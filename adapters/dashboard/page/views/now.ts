@@ -7,7 +7,7 @@ import { orders, release } from "../orders.ts";
 import { graph } from "../parts/charts.ts";
 import { downCards } from "../parts/down.ts";
 import { freezeEntry, freezeTexts } from "../parts/freeze.ts";
-import { attentionLine, isDrift, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
+import { attentionLine, isDrift, isVersionDrift, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
 import { html, lampLegend, type Mark, mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
@@ -67,8 +67,11 @@ function unprotectedText(machines: readonly Tile[]): string | undefined {
 }
 
 /** What the lost machines share, or else how many machines do what. */
-function fleetSummary({ common, machines }: Board): string {
+function fleetSummary({ attention, common, down, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
+  // The cards push the list of problems off a phone's first screen, and a problem of many machines may be the cause.
+  const cause = attention.find((entry) => entry.kind === "storm" || (entry.severity === "urgent" && entry.machines.length !== 1));
+  if (cause && down.length > 0) return `${cause.what}.`;
   const shared = common.map(({ lost, of, what }) => `${lost} failed machines share ${what} (${figure(of)} machines in total).`);
   // A machine with a faulty BMC or an open question is up all the same.
   const byState = Object.groupBy(machines, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
@@ -111,14 +114,14 @@ const maxLines = 8;
 export function Now({ board }: { board: Board }): View {
   const { attention, down, holds, machines, next, questions, runs } = board;
   const shown = useQuestion(questions);
+  // A card takes the place of its machine's problem and run in the lists.
+  const onCards = new Set(down.flatMap(({ machine, problem }) => [problem, tiles.value.get(machine)?.run]));
   const { news = [], due = [] } = Object.groupBy(
-    attention.filter(({ id }) => id !== freezeEntry),
+    attention.filter(({ id }) => id !== freezeEntry && !onCards.has(id)),
     ({ severity }) => (severity === "news" ? "news" : "due"),
   );
   if (machines.length === 0 && !shown && due.length === 0) return noMachines;
-  // A card takes the place of its machine's problem and run in the lists.
-  const onCards = new Set(down.flatMap(({ machine, problem }) => [problem, tiles.value.get(machine)?.run]));
-  const problems = due.filter(({ id }) => !onCards.has(id)).toSorted((a, b) => Number(isDrift(a)) - Number(isDrift(b)));
+  const problems = due.toSorted((a, b) => Number(isDrift(a)) - Number(isDrift(b)));
   const needs = [...(shown?.others ?? []).filter(({ run }) => !onCards.has(run)).map(questionLine), ...problems.map(attentionLine)];
   // An approval request is the headline unless that would hide a machine that is down.
   const leading = down.every(({ machine }) => machine === shown?.card.machine) ? shown : undefined;
@@ -182,7 +185,7 @@ const faultLine = (tile: Tile): Line => ({
 
 /** The machines whose version drift no problem lists yet, grouped by their drift. */
 function unreportedDrift({ attention, machines }: Board): Tile[][] {
-  const reported = new Set(attention.flatMap((entry) => (/^drift\/(talos|kubernetes)/.test(entry.id) ? entry.machines : [])));
+  const reported = new Set(attention.flatMap((entry) => (isVersionDrift(entry) ? entry.machines : [])));
   const drifted = machines.filter(({ id, versions }) => versions.drift && !reported.has(id));
   return [...Map.groupBy(drifted, ({ versions }) => versions.drift).values()];
 }
