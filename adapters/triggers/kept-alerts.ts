@@ -6,7 +6,7 @@ export const maxKept = 50;
 const keptMs = dayMs;
 
 /** What is wrong with alerts that are firing. */
-interface KeptAlerts<Finding> {
+export interface KeptAlerts<Finding> {
   /** Stores findings by the fingerprints of their alerts. `undefined` removes an alert's finding. */
   note(runtime: Pick<RuntimeContext, "clock" | "store">, findings: ReadonlyMap<string, Finding | undefined>): Promise<void>;
   current(runtime: Pick<RuntimeContext, "clock" | "picture">): Promise<Finding[]>;

@@ -12,7 +12,7 @@ import {
   runOfSource,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
-import { keptAlerts } from "./kept-alerts.ts";
+import { type KeptAlerts, keptAlerts } from "./kept-alerts.ts";
 
 /** An alert that was repeated well after its restart. */
 export interface Persisting {
@@ -22,7 +22,7 @@ export interface Persisting {
   readonly run: string;
 }
 
-export const persistingAlerts = keptAlerts<Persisting>("alerts.persisting");
+export const persistingAlerts: KeptAlerts<Persisting> = keptAlerts("alerts.persisting");
 
 /** A rule that averages over several minutes keeps firing for that long after its cause has gone. */
 const resolvesWithinMs = 10 * minuteMs;

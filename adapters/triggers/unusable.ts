@@ -1,8 +1,8 @@
 import { lightsout, type Problem, type RuntimeContext } from "#events";
-import { keptAlerts, maxKept } from "./kept-alerts.ts";
+import { type KeptAlerts, keptAlerts, maxKept } from "./kept-alerts.ts";
 
 /** The alerts that a rule matches and that made no event, each with the reason. */
-export const unusableAlerts = keptAlerts<string>("alerts.unusable");
+export const unusableAlerts: KeptAlerts<string> = keptAlerts("alerts.unusable");
 const maxShown = 3;
 
 /** One entry for the attention list while there are alerts that Lightsout should look into and cannot. */
