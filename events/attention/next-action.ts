@@ -3,6 +3,7 @@ import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { commandText, lightsout } from "../problems/command.ts";
 import { type Advice, needsPerson } from "../problems/suggestion.ts";
 import { crashedStep } from "../runs/interruptions.ts";
+import { runText } from "../runs/run-words.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { failedRevival } from "../state/ledger.ts";
 import { confirmOffCommand, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
@@ -60,7 +61,9 @@ const ifAskedToCheck: Rule = (machine, { incidents }) => {
 const whileRunWaitsForPerson: Rule = (machine, site) => {
   for (const run of runsOf(machine, site)) {
     if (run.status === "asking" && isRecovery(builtinTypeOf(run.event))) return adviceForQuestion(run);
-    if (run.status === "parked" && run.step !== crashedStep && isStoppedMidway(run, site)) return adviceForParked(run);
+    if (!isStoppedMidway(run, site)) continue;
+    if (run.status === "parked" && run.step !== crashedStep) return adviceForParked(run);
+    return { hands: `Answer ${runText(run, "of")}, which is waiting for you`, commands: [lightsout("show", run.run)] };
   }
   return undefined;
 };

@@ -32,8 +32,9 @@ test("a control plane that responds but has lost its disk is offered a repair in
     expect(newest(rig)?.advice?.[0]).toMatchObject({ action: { verb: "repair", target: "cp-03" } });
     expect(JSON.parse((await type("lightsout why cp-03 --json")).out).advice[0].text).toBe("lightsout repair cp-03");
     await type("lightsout repair cp-03");
-    await clock.sleep(20 * minutes);
-    expect(serves(box)).toBe(true);
+    await clock.sleep(minutes);
+    await rig.phones.press(onCall, newest(rig), "Approve");
+    await followReturn(rig);
   }));
 
 test.for([
