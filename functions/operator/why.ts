@@ -262,7 +262,8 @@ function lastNews(
   if (awake === undefined || incident?.state === "open") return news;
   // The result of a wake names the pods of that time, which may have ended since.
   const wasWoken = notable?.summary.outcome?.status === "ok" && builtinTypeOf(notable.summary.event) === wakeRequested.type;
-  return !notable || wasWoken ? awake : `${news}. ${awake}`;
+  if (wasWoken) return `${machine} was woken (${notable.cause?.text}). ${awake}`;
+  return notable ? `${news}. ${awake}` : awake;
 }
 
 function resultOf(notable: Why["runs"][number] | undefined, machine: string): string {

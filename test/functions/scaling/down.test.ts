@@ -243,8 +243,9 @@ test("why names the pod that keeps a machine awake now, and not the job that wok
   box.pods.push({ name: "coredns-1", namespace: "kube-system", owner: "Deployment/coredns" });
   site.world.workloads.set("job", { replicas: 0 });
   await site.pass(15);
-  expect(await why()).toBe("It stays awake: it runs kube-system/coredns-1. To move such pods to other machines, set scale.drain");
+  expect(await why()).toMatch(/It stays awake: it runs kube-system\/coredns-1\. .* set scale\.drain$/);
+  expect(await why()).not.toContain("job-0");
   box.pods = [];
   await site.pass(2);
-  expect(await why()).toMatch(/^It is not needed, and goes to sleep in /);
+  expect(await why()).toMatch(/It is not needed, and goes to sleep in /);
 });
