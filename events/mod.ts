@@ -267,7 +267,7 @@ export { callerOutsideProduct, siteLocationOf } from "./runtime/run/faults.ts";
 export { backstop, withBackstop } from "./runtime/run/limits.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
-export { isAutomaticRestart } from "./runtime/run/reason.ts";
+export { isAutomaticRestart, originOf } from "./runtime/run/reason.ts";
 export { StalledError } from "./runtime/run/stall.ts";
 export { isOutage, noDeadline } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";

@@ -72,10 +72,11 @@ export function createAlertReceiver(
       lost.add(data.machine);
     }
     // Without a readable start, the alert dates from its arrival.
-    const handled = await send({ type: rule.type, data, since: Number.isNaN(since) ? runtime.clock.now() : since, source, id });
+    const startedAt = Number.isNaN(since) ? runtime.clock.now() : since;
+    const handled = await send({ type: rule.type, data, since: startedAt, source, id });
     const { machine } = data;
     if (handled.result !== "repeated" || typeof machine !== "string") return handled;
-    const run = await findFutileRestart(runtime, machine, handled.runs ?? []);
+    const run = await findFutileRestart(runtime, machine, handled.runs ?? [], startedAt);
     return run === undefined ? handled : { ...handled, persists: { machine, alert: nameOf(labels), run } };
   };
 

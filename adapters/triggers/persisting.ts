@@ -6,10 +6,11 @@ import {
   lastStart,
   lightsout,
   minuteMs,
+  originOf,
   type Problem,
   type RuntimeContext,
   readJournal,
-  runOfSource,
+  runIdOf,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import { type KeptAlerts, keptAlerts } from "./kept-alerts.ts";
@@ -26,25 +27,31 @@ export const persistingAlerts: KeptAlerts<Persisting> = keptAlerts("alerts.persi
 
 /** A rule that averages over several minutes keeps firing for that long after its cause has gone. */
 const resolvesWithinMs = 10 * minuteMs;
+/** The sender's clock may be ahead of ours. */
+const senderSkewMs = 60 * minuteMs;
 
 /**
  * Returns the run that handled an alert's restart, if the alert should have been resolved by now.
  *
- * @param runs the runs that the alert has started. The restart is one of them, or a child run
+ * @param runs the runs that the alert has started. The restart is one of them, or was requested for one of them
+ * @param since when the alert started, by the sender's clock
  */
 export async function findFutileRestart(
-  { clock, site, specs, store }: Pick<RuntimeContext, "clock" | "site" | "specs" | "store">,
+  runtime: Pick<RuntimeContext, "clock" | "site" | "specs" | "store">,
   machine: string,
   runs: readonly string[],
+  since: number,
 ): Promise<string | undefined> {
-  for await (const { event, function: name, outcome, run, subject, updatedAt } of createRuns(store).newest(machine)) {
-    if (!runs.includes(run) && !runs.includes(runOfSource(site, event.source) ?? "")) continue;
+  const { clock, site, specs, store } = runtime;
+  for (const { function: name, outcome, run, subject, updatedAt } of await createRuns(store).since(since - senderSkewMs, machine)) {
     const spec = specs.find(({ id }) => id === name);
     // A restart that has failed or is still waiting has a problem of its own.
     if (!spec || outcome?.status !== "ok") continue;
     const { entries } = await readJournal(store, subject);
     const [started] = entries;
     if (started?.is !== "started" || !isAutomaticRestart(spec, started.event, specs)) continue;
+    const origin = (await originOf({ journal: { entries }, runtime, spec })) ?? started;
+    if (!runs.includes(runIdOf(site, origin.function, origin.event.source, origin.event.id))) continue;
     if (outcome.code === "needless" || lastStart(entries)) return clock.now() - Date.parse(updatedAt) < resolvesWithinMs ? undefined : run;
   }
   return undefined;

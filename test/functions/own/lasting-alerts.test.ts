@@ -9,12 +9,17 @@ const machine = "gpu-02";
 const builtin = await loadFunctions(undefined);
 const alertmanager = { tls: {}, match: {}, machineLabels: ["node"], alerts: { Stuck: { event: "stuck", match: {}, data: {} } } };
 
+const fixRequested = defineMachineEvent("fix-requested");
+const fix = defineFunction({ id: "fix", apiVersion: 2, on: fixRequested }, async ({ step }) => {
+  await step.restart("restart", machine, { how: "power-cycle" });
+});
+
 async function start(handler = ({ step }) => step.restart("restart", machine, { how: "power-cycle" })) {
   const own = defineFunction(
     { id: "own", apiVersion: 2, on: defineMachineEvent("stuck") },
     async (context) => void (await handler(context)),
   );
-  const rig = await startRig({ machines: rack.slice(0, 3), functions: [...builtin, own], watch: ["attention"] });
+  const rig = await startRig({ machines: rack.slice(0, 3), functions: [...builtin, own, fix], watch: ["attention"] });
   await rig.pass(1);
   const { alerts } = openTriggers({ alertmanager }, { worker: rig.worker, inventory: rig.ports.inventory, readinessOf: () => "true" });
   /** Sends the alert, and returns the problems five minutes later. */
@@ -43,8 +48,11 @@ test.each([
   expect(box.bootID()).not.toBe(boot);
 });
 
-test("an alert that outlives its restart is listed until it is resolved", async () => {
-  const { alert, box, rig } = await start();
+test.each([
+  ["its own function", undefined],
+  ["an invoked function", ({ step }) => step.invoke("fix", fixRequested, { machine })],
+])("an alert that outlives the restart by %s is listed until it is resolved", async (_, handler) => {
+  const { alert, box, rig } = await start(handler);
   const since = rig.clock.now();
   expect([await alert(since), await alert(since)]).toEqual([[], []]);
   await rig.pass(10);
