@@ -20,6 +20,8 @@ export interface IngressOptions extends NatsAddress {
   readonly names?: SiteNames;
   /** Checks an event and stores it durably before it resolves. If it rejects, the sender may send the event again. */
   accept(type: string, key: string, body: Envelope["body"], origin?: Envelope["origin"], authorization?: string): Promise<IngressAnswer>;
+  /** Hides the site's secrets in a refused event and in the reason. Default: only the message's token is hidden. */
+  readonly mask?: (text: string) => string;
   /** Called for each refused event, for the dead letters: its subject, the reason, and at most 1 KiB of its text, all without tokens. */
   reject(subject: string, why: string, body: string): void;
 }
@@ -101,13 +103,15 @@ async function answer(message: Msg, options: IngressOptions): Promise<IngressAns
     options.reject(ingressSubject(options.site), why, "");
     return { accepted: false, why };
   }
-  const reasonOf = (text: string): string => token.hide(text).slice(0, MAX_REASON_LENGTH);
+  const { mask = String } = options;
+  const hide = (text: string): string => token.hide(mask(text));
+  const reasonOf = (text: string): string => hide(text).slice(0, MAX_REASON_LENGTH);
   try {
     const result = await pass(message, token, options);
     if (result.accepted) return result;
     const why = reasonOf(result.why);
-    // Hide first: a cut could leave most of a token.
-    const text = token.hide(message.string()).replace(encodedData, "$1(hidden)");
+    // Hide first: a cut could leave most of a token or a secret.
+    const text = hide(message.string()).replace(encodedData, "$1(hidden)");
     const body = Buffer.from(text).toString("utf8", 0, MAX_REFUSED_BYTES);
     options.reject(token.hide(message.subject), why, body);
     return { accepted: false, why };

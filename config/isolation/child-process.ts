@@ -44,7 +44,9 @@ export interface Child {
 }
 
 const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
-const maxOutputBytes = 65_536;
+const maxOutputBytes = 2 ** 20;
+/** Logged in place of each piece of a longer line, because a secret that spans two pieces could not be masked. */
+const omittedOutput = `(output omitted: its line is longer than ${mebibytes(maxOutputBytes)} MiB)`;
 /** The watchdog writes every five seconds. Without it for this many checks, the whole process is frozen. */
 const silence = { everyMs: 10_000, checks: 6 };
 
@@ -125,7 +127,7 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
     if (silentChecks > silence.checks) kill({ reason: "its process stopped responding", culprit: running, isExternal: true });
   }, silence.everyMs).unref();
 
-  for (const output of [pipe(1), pipe(2)]) readLines(output, maxOutputBytes, listeners.onOutput);
+  for (const output of [pipe(1), pipe(2)]) readLines(output, maxOutputBytes, (line, isWhole) => listeners.onOutput(isWhole ? line : omittedOutput));
   pipe(descriptors.fromServer).on("error", () => undefined);
   const readJson = <Content>(descriptor: number, onContent: (content: Content) => void): void =>
     readLines(pipe(descriptor), maxMessageBytes, (line) => {

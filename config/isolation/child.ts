@@ -1,6 +1,7 @@
 // The process in which a site's code runs. The server starts it with its options as JSON.
 import { readSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
+import { inspect } from "node:util";
 import { jsonText } from "#events";
 // Loaded now, so that its time does not count against the first file that imports `lightsout`.
 import "#functions/mod.ts";
@@ -17,6 +18,8 @@ const options = JSON.parse(process.argv[2] ?? "") as ChildOptions;
 const exit = process.exit.bind(process);
 const watchdog = startWatchdog(options);
 limitHeap();
+// `console.log` would shorten long strings before the server can mask the secrets in them.
+inspect.defaultOptions.maxStringLength = null;
 
 /** Exits because the server is gone, and ends the programs that the site's code has started. This process ignores the signal. */
 function leave(): never {

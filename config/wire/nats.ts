@@ -31,6 +31,7 @@ export async function natsControllers(
     names: { isEventType: (name) => runtime.bus.known.has(name), isMachine: (name) => machines.has(name) },
     carriesTokens: tokens !== undefined,
     accept: createAccept({ worker, operator, machines, tokens, ingress: ingressName("nats"), onUse: tokenUses.note }),
+    mask: runtime.secrets.mask,
     reject: keepRefused(runtime, runtime.log),
   });
   if (!config.nats?.feed || !operator.feed) return { triggers };

@@ -21,7 +21,7 @@ export interface SiteSecrets extends Masker {
 }
 
 interface Masker {
-  /** Replaces each secret in a text, or in the texts of JSON data, with `‹secret:name›`. */
+  /** Replaces each secret in a text, or in the texts of JSON data, with `‹secret:name›`. Shorten a text only afterwards. */
   mask<Value>(value: Value): Value;
   /** Like `mask`, for data that a function reads again. Record whether the data has changed, and `unseal` it only then. */
   seal<Value>(value: Value): Value;
@@ -60,19 +60,6 @@ function createMasker(values: Readonly<Record<string, string>>, spellings: Reado
   const replaceAll = createReplacer([...searched, opening], minSecretLength);
   const replace = (text: string, forOpening: string): string => replaceAll(text, (found) => placeholderOf.get(found) ?? forOpening);
 
-  /** A message that was shortened can end within a secret. */
-  const maskEnd = (text: string): string => {
-    for (const [name, value] of Object.entries(values)) {
-      if (value.length <= startLength) continue;
-      const start = text.lastIndexOf(value.slice(0, startLength));
-      if (start >= 0 && value.startsWith(text.slice(start))) return `${text.slice(0, start)}${opening}${name}›`;
-    }
-    return text;
-  };
-  const maskText = (text: string): string => {
-    const parts = replace(text, opening).split("…");
-    return parts.map((part, index) => (index < parts.length - 1 ? maskEnd(part) : part)).join("…");
-  };
   const restore = (placeholder: string, name: string | undefined): string => {
     const spelling = name === undefined ? opening : spellings.get(placeholder);
     if (spelling !== undefined) return spelling;
@@ -81,7 +68,7 @@ function createMasker(values: Readonly<Record<string, string>>, spellings: Reado
     });
   };
   return {
-    mask: (value) => (searched.length === 0 ? value : mapTexts(value, maskText)),
+    mask: (value) => (searched.length === 0 ? value : mapTexts(value, (text) => replace(text, opening))),
     seal: (value) => (searched.length === 0 ? value : mapTexts(value, (text) => replace(text, escaped))),
     unseal: (value) => mapTexts(value, (text) => text.replace(placeholders, restore)),
   };
@@ -90,9 +77,6 @@ function createMasker(values: Readonly<Record<string, string>>, spellings: Reado
 /** A copy of an event as its function gets it. */
 export const unsealedEvent = <Data>(secrets: SiteSecrets, { lsmasked, ...event }: CloudEvent<Data>): CloudEvent<Data> =>
   lsmasked ? { ...event, data: secrets.unseal(event.data) } : event;
-
-/** How much of a secret must be left in a shortened message to be masked. Many URLs share their first eight characters. */
-const startLength = 10;
 
 /** The forms in which requests and their errors quote a secret, each after its placeholder. */
 function spellingsOf(name: string, value: string): [placeholder: string, spelling: string][] {

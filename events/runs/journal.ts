@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { cut } from "../util/text/sanitize.ts";
 import { type CloudEvent, stableId } from "../catalogue/define-event.ts";
 import { type EventStore, encodeToken } from "../store/store.ts";
 import type { Clock } from "../util/clock.ts";
@@ -306,7 +307,8 @@ export function storedText(step: string, result: unknown): string | undefined {
 }
 
 function withShortTexts(fact: Fact): Fact {
-  let short = fact;
+  // The result of a step is data and stays whole, but the result of a run is a text for operators.
+  let short = fact.is === "finished" && fact.result ? { ...fact, result: cut(fact.result, longestText) } : fact;
   for (const key of texts) {
     const value: unknown = Reflect.get(fact, key);
     if (typeof value === "string" && value.length > longestText) short = { ...short, [key]: `${value.slice(0, longestText)}…` };

@@ -75,7 +75,7 @@ export function keepRefused({ clock, secrets, store }: Pick<RuntimeContext, "clo
       );
       return;
     }
-    const about = subject.slice(0, 256);
+    const about = secrets.mask(subject).slice(0, 256);
     const reason = secrets.mask(why).slice(0, 1024);
     log.note("warn", `${about}: refused: ${reason}`);
     store.log

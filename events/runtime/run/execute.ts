@@ -11,7 +11,6 @@ import { stepTitle } from "../../runs/step-titles.ts";
 import { isRecovery } from "../../state/incidents.ts";
 import { milliseconds } from "../../util/duration.ts";
 import { DeniedError, explain, isRejection, RefusedError } from "../../util/errors.ts";
-import { cut } from "../../util/text/sanitize.ts";
 import { elapsedBetween } from "../../util/uptime.ts";
 import type { RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
@@ -151,7 +150,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   try {
     end = await steps(context, createStep(memory), memory);
   } catch (error) {
-    end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context.spec);
+    end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context);
   }
   if (end.kind === "finish") end = afterCleanup(withCode(end, memory), memory);
   if (memory.open) end = await endOpenStep(memory, memory.open, end);
@@ -163,7 +162,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
  * approval request timed out.
  */
 function withCode(end: Extract<End, { kind: "finish" }>, { code, context, result }: StepMemory): End {
-  if (end.status === "ok" && result) return { ...end, ...(code && { code }), result: cut(result, 2000) };
+  if (end.status === "ok" && result) return { ...end, ...(code && { code }), result };
   if (end.status !== "denied") return code && (end.status === "ok" || end.status === "failed") ? { ...end, code } : end;
   return context.journal.entries.findLast((entry) => entry.is === "decided")?.who === noAnswer ? { ...end, code: "unanswered" } : end;
 }

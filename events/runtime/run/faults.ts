@@ -3,12 +3,12 @@ import { dirname, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { functionsIn } from "../../bus/chain.ts";
 import { runFinished } from "../../catalogue/run.ts";
-import type { FunctionSpec } from "../../runs/function.ts";
 import type { RunOutcome } from "../../runs/outcome.ts";
 import { cut } from "../../util/text/sanitize.ts";
 import type { RunContext } from "../context.ts";
 import type { End } from "../control.ts";
 import { blockedIn } from "./blocked.ts";
+import { secretsOf } from "./masking.ts";
 
 /** Returns whether a run was idle, and which functions are at fault for the way it ended. */
 export function conductOf(
@@ -28,13 +28,14 @@ export function conductOf(
 }
 
 /** Adds the file and line to the reason of a failure, if a site's function threw or a built-in one has a bug. */
-export function withLocation(end: End, error: unknown, spec: FunctionSpec): End {
+export function withLocation(end: End, error: unknown, { runtime, spec }: RunContext): End {
   const isBug = error instanceof TypeError || error instanceof ReferenceError || error instanceof RangeError;
   if (end.kind !== "finish" || end.status !== "failed" || !(spec.own || isBug)) return end;
   // A thrown string has no stack, so then only the file is known.
   const location = spec.own ? (siteLocationOf(error, spec.file) ?? spec.file) : framesOf(error)[0];
   // The journal truncates long reasons at their end.
-  return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${cut(end.reason, 1500)} (at ${location})` }) };
+  const reason = cut(secretsOf(runtime, spec).mask(end.reason), 1500);
+  return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${reason} (at ${location})` }) };
 }
 
 /** The folders of Lightsout's own code. In the published package, most of that code and the bundled libraries are in bundle/. */

@@ -129,7 +129,7 @@ describe.concurrent("the process of a site's functions", () => {
   test("gets secrets, which are masked in its output and its stray errors, and is told about a port that it does not list", async (context) => {
     const { expect } = context;
     const leaks =
-      'const token = ports.secrets.get("api"); console.log("sending", token); setTimeout(() => { throw new Error(token); }, 2000).unref();';
+      'const token = ports.secrets.get("api"); console.log("sending", token); console.log({ long: "x".repeat(9997) + token }); console.log(token.repeat(300_000)); setTimeout(() => { throw new Error(token); }, 2000).unref();';
     const files = {
       "leak.ts": own("leak", leaks, 'uses: ["secrets"]'),
       "lacks.ts": own("lacks", 'await step.read("look", () => ports.cluster.node("gpu"));'),
@@ -138,6 +138,8 @@ describe.concurrent("the process of a site's functions", () => {
     expect(await site.run("leak")).toBe("ok");
     expect((await site.problem("function-fault")).why).toContain("uncaught exception: ‹secret:api›");
     expect(site.scene.told).toContain("info sending ‹secret:api›");
+    expect(site.scene.told.join()).toContain("x‹secret:api›");
+    await site.scene.until("the omission", () => site.scene.told.includes("info (output omitted: its line is longer than 1 MiB)"));
     expect(site.scene.told.join()).not.toContain(site.scene.rack.env.LAB_BMC_PASSWORD);
     expect(await site.run("lacks")).toMatch(/^failed: ports\.cluster is not available\. Add "cluster" to uses \(at .*lacks\.ts:4\)/);
   });

@@ -25,7 +25,6 @@ test.for([
   [new URLSearchParams({ token }).toString(), "token=‹secret:token:form›"],
   [JSON.stringify({ token }), '{"token":"‹secret:token:json›"}'],
   [base64(token), "‹secret:token:base64›"],
-  [`it said ${token.slice(0, 12)}… (at a.ts:1)`, "it said ‹secret:token›… (at a.ts:1)"],
   ["nothing… ‹secret:token›", "nothing… ‹secret:token›"],
 ])("%s is masked", ([text, masked]) => expect(site.mask(text)).toBe(masked));
 
