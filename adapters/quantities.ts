@@ -40,16 +40,16 @@ export const watts = (most: number) =>
     { anyOf: [{ type: "integer", minimum: 1, maximum: most }, like(wholeNumber), like(power, "750 W")] },
   );
 
-/** A duration above zero and at most `most`. */
-export const duration = (most: Duration) =>
+/** A duration above zero and at most `most`. `alternative` is appended to the advice for a refused value. */
+export const duration = (most: Duration, alternative = "") =>
   value(
     'a duration such as "90s", "5m" or "2h"',
     (given): Duration | Refused => {
       const time = readDuration(given);
-      if (!time) return new Refused("is not a duration", 'Write it like "90s", "5m" or "2h"');
+      if (!time) return new Refused("is not a duration", `Write it like "90s", "5m" or "2h"${alternative}`);
       const length = milliseconds(time);
       if (length > 0 && length <= milliseconds(most)) return time;
-      return new Refused("is out of range", `Use a value above 0 and at most ${most}`);
+      return new Refused("is out of range", `Use a value above 0 and at most ${most}${alternative}`);
     },
     like(durationSpelling, "90s", "5m", "2h"),
   );

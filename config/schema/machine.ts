@@ -95,7 +95,7 @@ const kindOfMachine = {
 
 /** `evictAfter` of the site, a pool or a machine. */
 export const evictAfter = z
-  .union([duration("5m"), z.literal("never")])
+  .union([duration("5m", ". To turn early eviction off, write never"), z.literal("never")])
   .optional()
   .describe("How long a machine may be silent before its stateless pods are evicted, at trust auto: 25s to 5m, or never; default never.");
 

@@ -17,6 +17,6 @@ test.each([
   expect(timesOf(keys)).toEqual(times);
 });
 
-test.each(["30", "10m", "off"])("evictAfter: %s is refused with its value", (value) => {
-  expect(() => timesOf(`evictAfter: ${value},`)).toThrow(new RegExp(`evictAfter: .*${value}`));
+test.each(["30", "10m", "off", "false", "0s"])("evictAfter: %s is refused with its value, and the advice names never", (value) => {
+  expect(() => timesOf(`evictAfter: ${value},`)).toThrow(new RegExp(`evictAfter: .*${value}.*write never`, "s"));
 });

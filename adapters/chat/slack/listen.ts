@@ -41,6 +41,8 @@ interface Context {
 }
 
 const pingMs = 15_000;
+/** Slack announces a refresh about ten seconds before it closes the old socket. */
+const overlapMs = 30_000;
 
 /** Returns what `keepListening` calls to receive presses and commands in Socket Mode. */
 export function socketMode(context: Context): (connection: Connection) => Promise<void> {
@@ -48,18 +50,30 @@ export function socketMode(context: Context): (connection: Connection) => Promis
   const isNew = createIsNew();
   return async ({ answer, expectWithin, ready, signal }) => {
     const { url } = api.read(await api.call("apps.connections.open", {}, signal), socketInfo);
-    const socket = openSocket(url, frame, clock, signal);
-    for await (const { envelope_id: envelope, payload, reason, type } of socket.frames) {
-      if (envelope) socket.send({ envelope_id: envelope });
-      if (payload && isNew(payload.trigger_id)) void answer((stopped) => reply(context, payload, stopped));
-      if (type === "hello") {
-        socket.pingEvery(pingMs, () => expectWithin(3 * pingMs));
-        ready();
+    signal.throwIfAborted();
+    const closing = new AbortController();
+    const close = (): void => closing.abort();
+    signal.addEventListener("abort", close);
+    const socket = openSocket(url, frame, clock, closing.signal);
+    const refresh = Promise.withResolvers<void>();
+    const read = async (): Promise<never> => {
+      for await (const { envelope_id: envelope, payload, reason, type } of socket.frames) {
+        if (envelope) socket.send({ envelope_id: envelope });
+        if (payload && isNew(payload.trigger_id)) void answer((stopped) => reply(context, payload, stopped));
+        if (type === "hello") {
+          socket.pingEvery(pingMs, () => signal.aborted || expectWithin(3 * pingMs));
+          ready();
+        }
+        if (reason === "link_disabled") throw chatError("Socket Mode is off", "Enable it in the settings of the Slack app");
+        if (type === "disconnect") refresh.resolve();
       }
-      if (reason === "link_disabled") throw chatError("Socket Mode is off", "Enable it in the settings of the Slack app");
-      if (type === "disconnect") return;
-    }
-    throw chatError(`The connection to Slack closed with code ${socket.closeCode()}`, "Check that this host may open WebSockets");
+      throw chatError(`The connection to Slack closed with code ${socket.closeCode()}`, "Check that this host may open WebSockets");
+    };
+    const reading = read();
+    await Promise.race([refresh.promise, reading]);
+    // A press that finds no open socket is lost, so this socket is still read while its replacement connects.
+    signal.removeEventListener("abort", close);
+    void answer((stopped) => Promise.race([reading, clock.sleep(overlapMs, AbortSignal.any([stopped, closing.signal]))]).finally(close));
   };
 }
 

@@ -157,6 +157,17 @@ describe("Slack", () => {
     expect(got).toHaveLength(1);
   });
 
+  test("a command arrives between the announcement of a refresh and the new connection", async () => {
+    const { ids, open, web } = await slackRig(handClock());
+    const { got, troubles } = await listening(await open());
+    web.disconnect("warning");
+    for (const count of [1, 2]) {
+      web.write({ user: ids.sam }, "status");
+      await eventually(() => expect([got.length, web.acknowledged.size]).toEqual([count, count]));
+    }
+    expect(troubles).toEqual([undefined]);
+  });
+
   test("a channel without the bot says how to invite it", async () => {
     const chat = await (await slackRig(handClock())).open();
     expect(await failureOf(chat.send("uninvited", question(), signal))).toMatch(/#hall-3.*\/invite/);
