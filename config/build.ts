@@ -7,7 +7,8 @@ import { licencesOf } from "./bundled-licences.ts";
 
 // Runs before `npm pack`, and when npm installs from a git URL. Writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
 rmSync("dist", { recursive: true, force: true });
-writeFileSync("dist/THIRD-PARTY-LICENSES.txt", licencesOf(await bundle()));
+const { digest, libraries } = await bundle();
+writeFileSync("dist/THIRD-PARTY-LICENSES.txt", licencesOf(libraries));
 for (const read of ["config/lightsout.schema.json", "deploy/kubernetes"]) cpSync(read, `dist/${read}`, { recursive: true });
 for (const [name, bytes] of await readPage()) {
   const file = `dist/adapters/dashboard/page/${name}`;
@@ -24,4 +25,4 @@ cpSync("adapters/machineconfig/gen", "dist/adapters/machineconfig/gen", { recurs
 // The type declarations and `import.meta.resolve` still name `#functions/mod.ts`. The nearest package.json maps that to the JavaScript.
 const { imports, type, version } = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<Record<string, unknown>>;
 const compiled = (_: string, value: unknown) => (typeof value === "string" ? value.replace(/\.ts$/, ".js") : value);
-writeFileSync("dist/package.json", JSON.stringify({ type, version, imports }, compiled, 2));
+writeFileSync("dist/package.json", JSON.stringify({ type, version, digest, imports }, compiled, 2));

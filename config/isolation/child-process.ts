@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { getCompileCacheDir } from "node:module";
 import type { Duplex } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { type EventDefinition, explain, humanDuration, jsonText, RunLostError } from "#events";
+import { type EventDefinition, explain, humanDuration, jsonText, LightsoutError, systemClock, withinOr, RunLostError } from "#events";
 import { siteLocationOf } from "#events/runtime/run/faults.ts";
 import { createBridge, type Message } from "./bridge.ts";
+import { notStartedError, otherBuildError } from "./handshake.ts";
 import { maxMessageBytes, readLines } from "./lines.ts";
 import {
   type ChildApi,
@@ -14,6 +15,7 @@ import {
   type Culprit,
   descriptors,
   type EventDescription,
+  type Handshake,
   type Note,
   type WatchdogReport,
 } from "./protocol.ts";
@@ -33,13 +35,13 @@ export interface ChildListeners {
   eventOf(description: EventDescription, file: string): EventDefinition;
   onOutput(line: string): void;
   onStray(culprit: Culprit | undefined, reason: string): void;
-  /** Called before the open calls reject, and not after `close`. */
+  /** Called before the open calls reject, but neither before the handshake nor after `close`. */
   onDeath(death: Death): void;
 }
 
 export interface Child {
-  /** Like every call, rejects with `RunLostError` if the child ends. */
-  readonly api: Promise<ChildApi>;
+  /** Each call rejects with `RunLostError` if the child ends. */
+  readonly api: ChildApi;
   close(): Promise<void>;
 }
 
@@ -47,6 +49,7 @@ const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
 const maxOutputBytes = 2 ** 20;
 /** Logged in place of each piece of a longer line, because a secret that spans two pieces could not be masked. */
 const omittedOutput = `(output omitted: its line is longer than ${mebibytes(maxOutputBytes)} MiB)`;
+const handshakeWithinMs = 30_000;
 /** The watchdog writes every five seconds. Without it for this many checks, the whole process is frozen. */
 const silence = { everyMs: 10_000, checks: 6 };
 
@@ -72,7 +75,31 @@ function endGroup(pid: number | undefined): void {
   }
 }
 
-export function startChild(options: ChildOptions, listeners: ChildListeners): Child {
+/** Starts a child and waits for its handshake. Returns an error, and leaves no process, unless the child runs the server's build. */
+export async function startChild(options: ChildOptions, listeners: ChildListeners, signal: AbortSignal): Promise<Child | LightsoutError> {
+  const failed = Promise.withResolvers<LightsoutError>();
+  const fail = (reason: string): void => failed.resolve(notStartedError(reason));
+  const stop = (): void => fail("Lightsout is stopping");
+  signal.addEventListener("abort", stop);
+  let onDeath = ({ reason }: Death): void => fail(reason);
+  try {
+    const { close, handshake } = spawnChild(options, { ...listeners, onDeath: (death) => onDeath(death) });
+    const late = notStartedError(`its process did not respond within ${humanDuration(handshakeWithinMs)}`);
+    const answer = await withinOr(systemClock, handshakeWithinMs, Promise.race([failed.promise, handshake]), late);
+    if (answer instanceof LightsoutError || answer.build !== options.build) {
+      await close();
+      return answer instanceof LightsoutError ? answer : otherBuildError();
+    }
+    onDeath = listeners.onDeath;
+    return { api: answer, close };
+  } catch (error) {
+    return notStartedError(`its process cannot be created: ${explain(error)}`);
+  } finally {
+    signal.removeEventListener("abort", stop);
+  }
+}
+
+function spawnChild(options: ChildOptions, listeners: ChildListeners): Pick<Child, "close"> & { readonly handshake: Promise<Handshake> } {
   const script = fileURLToPath(import.meta.resolve("#config/isolation/child.ts"));
   const flags = ["--disable-warning=ExperimentalWarning", `--max-old-space-size=${2 * mebibytes(options.memoryBytes)}`];
   const cache = process.env.NODE_COMPILE_CACHE ?? getCompileCacheDir();
@@ -82,6 +109,9 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
     stdio: ["ignore", "pipe", "pipe", "pipe", "pipe", "pipe"],
     env: { ...process.env, ...(cache !== undefined && { NODE_COMPILE_CACHE: cache }) },
   });
+  // Without free file descriptors, Node creates no pipes and emits the error later.
+  child.on("error", () => undefined);
+  if (!child.stdio) throw new Error("too many files are open");
   const pipes = child.stdio as unknown as readonly Duplex[];
   const pipe = (descriptor: number): Duplex => pipes[descriptor] as Duplex;
   const write = (descriptor: number, content: unknown): void => void pipe(descriptor).write(`${jsonText(content)}\n`);
@@ -165,7 +195,7 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
     });
 
   return {
-    api: bridge.offered as Promise<ChildApi>,
+    handshake: bridge.offered as Promise<Handshake>,
     async close() {
       isClosed = true;
       // The child exits by itself, and so writes its last output. One that is busy cannot.

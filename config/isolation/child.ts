@@ -11,8 +11,10 @@ import { createChildApi } from "./child/api.ts";
 import { createOwners } from "./child/owners.ts";
 import { childSpecials } from "./child/specials.ts";
 import { startWatchdog } from "./child/watchdog.ts";
+import { runningBuild } from "../wire/version.ts";
+import { otherBuildError } from "./handshake.ts";
 import { readLines } from "./lines.ts";
-import { type ChildOptions, descriptors, type Note } from "./protocol.ts";
+import { type ChildOptions, descriptors, type Handshake, type Note } from "./protocol.ts";
 
 const options = JSON.parse(process.argv[2] ?? "") as ChildOptions;
 const exit = process.exit.bind(process);
@@ -83,4 +85,7 @@ process.exit = (code) => {
   throw error;
 };
 
-bridge.offer(createChildApi(options.folder, owners));
+const api = createChildApi(options.folder, owners);
+// A server before 0.8.0 does not compare the builds, but refuses a reload if a file cannot be loaded.
+const load = options.build === runningBuild ? api.load : () => Promise.reject(otherBuildError());
+void watchdog.started.then(() => bridge.offer({ ...api, load, build: runningBuild } satisfies Handshake));

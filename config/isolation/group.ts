@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type EventDefinition, explain, humanDuration, LightsoutError, RunLostError, systemClock, withinOr } from "#events";
 import { withFrame } from "#events/runtime/run/faults.ts";
 import type { SupervisedRun } from "#events/runtime/run/supervised.ts";
-import { type Child, type Death, startChild } from "./child-process.ts";
+import { type Child, type ChildListeners, type Death, startChild } from "./child-process.ts";
 import type { Faults } from "./faults.ts";
 import type { ChildApi, ChildOptions, Culprit, EventDescription, FunctionDescription } from "./protocol.ts";
 
@@ -23,14 +23,20 @@ export interface LoadedFile {
 }
 
 export interface Group {
-  /** Returns a child that has imported the file. Throws `LO_FUNCTION` if there is none. */
+  /** Starts the child if necessary, and returns why its handshake has failed. After a failure, the group keeps trying by itself. */
+  start(): Promise<LightsoutError | undefined>;
+  /** Why the last handshake has failed, until one succeeds. */
+  startFailure(): LightsoutError | undefined;
+  /** Resolves at the first successful handshake. */
+  readonly started: Promise<void>;
+  /** Returns a child that has imported the file. Throws `LO_FUNCTION` if the file is at fault, and otherwise the `startFailure`. */
   open(file: string): Promise<LoadedFile>;
   /** The error with which a run must fail because it has ended a child. It is returned once. */
   takeBlame(run: string): Error | undefined;
   close(): Promise<void>;
 }
 
-/** One child, from its start to its end. */
+/** One child, from its handshake to its end. */
 interface Life {
   readonly child: Child;
   readonly loads: Map<string, Promise<LoadedFile>>;
@@ -46,6 +52,8 @@ const maxPauseMs = 60_000;
 /** An import gets this much more time than busy code, so that the watchdog comes first. It knows the line. */
 const importMarginMs = 3000;
 
+const backoffMs = (failures: number): number => Math.min(250 * 2 ** failures, maxPauseMs);
+
 const located = (reason: string, culprit: Culprit | undefined): string =>
   culprit ? `${reason} (at ${culprit.at ?? culprit.file})` : reason;
 
@@ -53,7 +61,9 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
   const files = new Set<string>();
   const blamed = new Map<string, Error>();
   const closing = new AbortController();
-  let life: Life | undefined;
+  const started = Promise.withResolvers<void>();
+  let life: Promise<Life | LightsoutError> | undefined;
+  let failedStarts: { readonly count: number; readonly error: LightsoutError } | undefined;
   let paused: Promise<unknown> = Promise.resolve();
   let unexplained = { count: 0, at: 0, run: undefined as string | undefined, ofRun: 0 };
 
@@ -65,7 +75,7 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
       const count = performance.now() - unexplained.at < 2 * maxPauseMs ? unexplained.count + 1 : 1;
       unexplained = { count, at: performance.now(), run, ofRun };
       faults.noteError("", `${reason}. Lightsout starts it again, and their open runs continue`);
-      return Math.min(250 * 2 ** count, maxPauseMs);
+      return backoffMs(count);
     }
     if (run !== undefined) blamed.set(run, withFrame(Object.assign(new Error(reason), { stack: "" }), culprit.at));
     if (culprit.file === importing && run === undefined)
@@ -74,27 +84,43 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
     return 0;
   }
 
-  function start(): Life {
-    const child = startChild(options, {
+  function restartAfter(ms: number): void {
+    life = undefined;
+    paused = sleep(ms, undefined, { signal: closing.signal }).catch(() => undefined);
+    // Without waiting for an event, because a file may start timers when it is imported.
+    void paused.then(() => closing.signal.aborted || currentLife());
+  }
+
+  function currentLife(): Promise<Life | LightsoutError> {
+    life ??= startLife();
+    return life;
+  }
+
+  async function startLife(): Promise<Life | LightsoutError> {
+    const listeners: ChildListeners = {
       eventOf,
       onOutput,
       onStray: (culprit, reason) => faults.noteError(culprit?.file ?? "", located(reason, culprit), culprit?.run),
       onDeath(death) {
-        life = undefined;
-        paused = sleep(charge(started, death), undefined, { signal: closing.signal }).catch(() => undefined);
-        for (const run of started.runs.values()) run.drop();
-        // Without waiting for an event, because a file may start timers when it is imported.
-        void paused.then(() => closing.signal.aborted || life || start());
+        restartAfter(charge(own, death));
+        for (const run of own.runs.values()) run.drop();
       },
-    });
-    const started: Life = { child, loads: new Map(), runs: new Map(), queue: Promise.resolve() };
-    life = started;
-    for (const file of files) if (faults.of(file)?.is !== "disabled") load(started, file).catch(() => undefined);
-    return started;
+    };
+    const child = await startChild(options, listeners, closing.signal);
+    if (child instanceof LightsoutError) {
+      failedStarts = { count: (failedStarts?.count ?? 0) + 1, error: child };
+      restartAfter(backoffMs(failedStarts.count));
+      return child;
+    }
+    failedStarts = undefined;
+    started.resolve();
+    const own: Life = { child, loads: new Map(), runs: new Map(), queue: Promise.resolve() };
+    for (const file of files) if (faults.of(file)?.is !== "disabled") load(own, file).catch(() => undefined);
+    return own;
   }
 
   async function importFile(own: Life, file: string): Promise<LoadedFile> {
-    const api = await own.child.api;
+    const { api } = own.child;
     own.importing = file;
     try {
       const description = await withinOr(systemClock, options.busyMs + importMarginMs, api.load(file), undefined);
@@ -127,14 +153,20 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
   }
 
   return {
+    start: () => currentLife().then(() => failedStarts?.error),
+    startFailure: () => failedStarts?.error,
+    started: started.promise,
     async open(file) {
       for (let tries = 1; ; tries += 1) {
+        if (failedStarts) throw failedStarts.error;
         await paused;
         const fault = faults.of(file);
         if (fault?.isAtImport) throw new LightsoutError("LO_FUNCTION", fault.reason, { hint: "Correct the file" });
         if (closing.signal.aborted) throw new RunLostError("", "the site's functions have been closed");
+        const own = await currentLife();
+        if (own instanceof LightsoutError) throw own;
         try {
-          return await load(life ?? start(), file);
+          return await load(own, file);
         } catch (error) {
           if (!(error instanceof RunLostError)) throw error;
           if (tries < maxTries) continue;
@@ -151,7 +183,8 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
     },
     async close() {
       closing.abort();
-      await life?.child.close();
+      const own = await life;
+      if (!(own instanceof LightsoutError)) await own?.child.close();
     },
   };
 }

@@ -17,9 +17,19 @@ interface Opened {
   users: number;
 }
 
+/** Why a reload must keep the code in use: the new code has lost something that works. */
+function regression(next: SiteCode, before: SiteCode | undefined): Error | undefined {
+  if (!before || before.unloaded) return undefined;
+  const [, failure] = next.failures.entries().find(([file]) => !before.failures.has(file) && !next.wasDisabled(file)) ?? [];
+  return next.unloaded?.error ?? failure;
+}
+
+const isHealthy = (code: SiteCode): boolean => code.failures.size === 0 && !code.unloaded;
+
 /**
  * At a start, a file that cannot be loaded is reported and everything else runs, because recovery must not depend on it. A reload with
- * such a file is refused instead, unless the file was broken before. Unchanged code keeps its processes, and so its state.
+ * such a file is refused instead, unless the file was broken before. The same holds for a failed handshake.
+ * Unchanged code keeps its processes, and so its state.
  */
 export function createSiteCodeLoader(): SiteCodeLoader {
   let inUse: Opened | undefined;
@@ -32,8 +42,7 @@ export function createSiteCodeLoader(): SiteCodeLoader {
       machineCount: () => latest.surroundings.machineCount(),
       mask: (text) => latest.surroundings.mask(text),
     });
-    const before = inUse?.code.failures;
-    const [, failure] = code.failures.entries().find(([file]) => before && !before.has(file) && !code.wasDisabled(file)) ?? [];
+    const failure = regression(code, inUse?.code);
     if (!failure) return { code, version, latest, users: 0 };
     await code.close();
     throw Object.assign(failure, { message: surroundings.mask(failure.message) });
@@ -44,7 +53,7 @@ export function createSiteCodeLoader(): SiteCodeLoader {
     const version = JSON.stringify(
       functions && [functions, folderVersion(functions), functionFiles(functions).map(digestOf), functionLimits],
     );
-    const opened = inUse && inUse.version === version && inUse.code.failures.size === 0 ? inUse : await open(config, surroundings, version);
+    const opened = inUse && inUse.version === version && isHealthy(inUse.code) ? inUse : await open(config, surroundings, version);
     opened.users += 1;
     return {
       ...opened.code,
@@ -70,7 +79,7 @@ export async function withSiteFunctions<Result>(
   const unobserved = { log: { note: () => undefined }, machineCount: () => 0, mask: String };
   const code = await openSiteCode(config, { store, clock: systemClock, ...unobserved });
   try {
-    const [failure] = code.failures.values();
+    const [failure = code.unloaded?.error] = code.failures.values();
     if (failure) throw failure;
     return await use(code.functions);
   } finally {

@@ -20,6 +20,8 @@ export interface Limits {
 /** The child's only argument. */
 export interface ChildOptions extends Limits {
   readonly folder: string;
+  /** The server's build. */
+  readonly build: string;
 }
 
 /** Whose code is running in the child. */
@@ -60,7 +62,7 @@ export type Callback = "question" | "notes" | "finish";
 
 /** A function without its code. It is stored, so that the server knows the function while its file cannot be loaded. */
 export interface FunctionDescription {
-  readonly options: Omit<FunctionSpec, "handler" | "on" | "cancelOn" | "overtakenBy" | "titles" | "question">;
+  readonly options: Omit<FunctionSpec, "handler" | "on" | "cancelOn" | "overtakenBy" | "titles" | "question" | "whyUnavailable">;
   readonly on: EventDescription;
   readonly cancelOn?: EventDescription;
   readonly overtakenBy?: EventDescription;
@@ -87,7 +89,12 @@ export interface RunRequest {
   readonly abandoned: AbortSignal;
 }
 
-/** What a child offers. */
+/** The child's first message, which shows that it has started. */
+export interface Handshake extends ChildApi {
+  readonly build: string;
+}
+
+/** What a child does for the server. */
 export interface ChildApi {
   /** Imports a file. Throws `LO_FUNCTION` if it is no usable function. */
   load(file: string): Promise<FunctionDescription>;

@@ -1,11 +1,13 @@
 // Loads the site's functions in child processes. The server never imports a site's file.
 import { totalmem } from "node:os";
 import { basename } from "node:path";
-import { explain, type FunctionSpec, isSameJson, LightsoutError, milliseconds, present, singleRecord } from "#events";
+import { explain, type FunctionSpec, isSameJson, LightsoutError, milliseconds, present, singleRecord, humanDuration, systemClock, withinOr } from "#events";
 import type { Config } from "../schema/schema.ts";
 import { functionFiles } from "../wire/function-files.ts";
 import { digestOf, readSources } from "../wire/function-sources.ts";
 import { builtinFunctions, withOwnFunctions } from "../wire/functions.ts";
+import { runningBuild } from "../wire/version.ts";
+import { notStartedError } from "./handshake.ts";
 import { type FileFacts, openFaults } from "./faults.ts";
 import { createGroup, type Group } from "./group.ts";
 import type { FunctionDescription, Limits } from "./protocol.ts";
@@ -19,6 +21,13 @@ export interface SiteCode {
   readonly functions: readonly FunctionSpec[];
   /** Why files could not be loaded, by path. */
   readonly failures: ReadonlyMap<string, Error>;
+  /**
+   * Set if the files were not loaded, because the handshake failed. The functions are then the stored ones, which may be outdated, so their
+   * runs wait for a reload. `startable` resolves when a child has started after all.
+   */
+  readonly unloaded: { readonly error: LightsoutError; readonly startable: Promise<void> } | undefined;
+  /** Why some or all of the functions have no child now. */
+  startFailure(): LightsoutError | undefined;
   /** Whether the file was left out because it had been disabled before. */
   wasDisabled(file: string): boolean;
   /** Stores the functions and their faults. Call it when they are in use. */
@@ -50,6 +59,15 @@ function guessReplacement(file: string): FunctionDescription | undefined {
 /** What open runs and guards rely on. The rest may differ when a child is started again after an edit. */
 const essenceOf = ({ on, options: { declaration: _lines, digest: _, ...options } }: FunctionDescription): unknown => ({ on, options });
 
+function handshake(group: Group, { startWithinMs }: SiteCodeSurroundings): Promise<LightsoutError | undefined> {
+  if (startWithinMs === undefined) return group.start();
+  const late = notStartedError(`its process did not respond within ${humanDuration(startWithinMs)}`);
+  return withinOr(systemClock, startWithinMs, group.start(), late);
+}
+
+/** Stands in for a group whose files were not loaded. */
+const unusable = (group: Group, error: LightsoutError): Group => ({ ...group, startFailure: () => error, open: () => Promise.reject(error) });
+
 export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCodeSurroundings): Promise<SiteCode> {
   const { log, store } = surroundings;
   const files = config.functions === undefined ? [] : functionFiles(config.functions);
@@ -66,7 +84,7 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
 
   const newGroup = (): Group =>
     createGroup(
-      { folder: config.functions ?? "", ...limitsOf(config.functionLimits) },
+      { folder: config.functions ?? "", build: runningBuild, ...limitsOf(config.functionLimits) },
       {
         faults,
         eventOf: (description, file) => eventOf(description, file),
@@ -88,18 +106,22 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
   const first = newGroup();
   const failures = new Map<string, Error>();
   const disabledBefore = new Set(files.filter((file) => faults.of(file)?.is === "disabled"));
+  let startError = files.length > 0 ? await handshake(first, surroundings) : undefined;
   for (const file of files) {
+    if (startError) break;
     try {
       const disabled = await faults.whyDisabled(file);
       if (disabled !== undefined) throw new LightsoutError("LO_FUNCTION", `${file} is disabled, because ${disabled}`);
       described.set(basename(file), (await first.open(file)).description);
     } catch (error) {
-      failures.set(file, error as Error);
+      startError = first.startFailure();
+      if (!startError) failures.set(file, error as Error);
     }
   }
-  const loaded = files.filter((file) => !failures.has(file));
+  const loaded = files.filter((file) => described.has(basename(file)));
   const [kind, otherKind] = new Set(loaded.map(kindOf));
-  if (kind && !otherKind) groups[kind] = first;
+  if (startError) Object.assign(groups, { added: unusable(first, startError), replacement: unusable(first, startError) });
+  else if (kind && !otherKind) groups[kind] = first;
   else await first.close();
   // A failure is noted as a fault, and the function's next run tries again.
   for (const file of loaded)
@@ -109,7 +131,7 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
       .catch(() => undefined);
 
   const ids = new Set(described.values().map(({ options }) => options.id));
-  for (const file of failures.keys()) {
+  for (const file of files.filter((one) => !described.has(basename(one)))) {
     const last = earlier.get(basename(file));
     if (!last || ids.has(last.options.id)) continue;
     ids.add(last.options.id);
@@ -123,6 +145,8 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
   return {
     functions: withOwnFunctions(own),
     failures,
+    unloaded: startError && { error: startError, startable: first.started },
+    startFailure: () => groups.replacement.startFailure() ?? groups.added.startFailure(),
     wasDisabled: (file) => disabledBefore.has(file),
     async save() {
       const all = Object.fromEntries(described);

@@ -11,6 +11,7 @@ import {
   LightsoutError,
   present,
   RefusedError,
+  RunLostError,
   type RemoteEvent,
   systemClock,
   withinOr,
@@ -142,6 +143,11 @@ async function runInChild(access: CodeAccess, file: string, entry: RunRequest["e
     ]);
     if ("error" in ended) throw withFrame(ended.error, ended.at);
     return ended.value;
+  } catch (error) {
+    if (!run || !group.startFailure()) throw error;
+    // The run is taken over, and then waits until its function is available.
+    run.drop();
+    throw new RunLostError(id);
   } finally {
     stopWatching?.();
     if (runs?.get(id) === run) runs?.delete(id);
@@ -165,6 +171,7 @@ export function functionStandIn(
   return {
     ...options,
     handler,
+    whyUnavailable: () => access.groupOf(file).startFailure()?.message,
     on: eventOf(on),
     cancelOn: cancelOn && eventOf(cancelOn),
     overtakenBy: overtakenBy && eventOf(overtakenBy),

@@ -15,6 +15,7 @@ import {
   type Stop,
   systemClock,
 } from "#events";
+import { restartDue } from "../isolation/handshake.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
@@ -75,7 +76,8 @@ export function watchConfig(
         );
       }
       logged = reason;
-      serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
+      // A restart that is due has its own problem, and the files are not at fault.
+      if (code !== restartDue) serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
       throw error;
     }
   };

@@ -49,6 +49,17 @@ export function triggerProblems(config: TriggersConfig, events: readonly EventDe
 const refusal = ({ fix, message, path }: ConfigFinding): LightsoutError =>
   new LightsoutError("LO_CONFIG", `${path.join(".")}: ${message}`, { hint: fix });
 
+/** The rules and senders that work while the site's functions are not loaded. The others must not keep Lightsout from starting. */
+export function withoutUnknownEvents({ alertmanager, webhooks }: TriggersConfig, { bus }: Worker["runtime"]): TriggersConfig {
+  const isKnown = (type: string): boolean => bus.known.has(type);
+  const rules = Object.entries(alertmanager?.alerts ?? {}).filter(([, { event }]) => isKnown(event));
+  const senders = Object.entries(webhooks ?? {}).map(([name, sender]) => [name, { ...sender, events: sender.events.filter(isKnown) }]);
+  return {
+    ...(alertmanager && { alertmanager: { ...alertmanager, alerts: Object.fromEntries(rules) } }),
+    ...(webhooks && { webhooks: Object.fromEntries(senders) }),
+  };
+}
+
 /** Checks the rules against the schemas of the site's own events. If an event is unknown while a file cannot be loaded, throws that file's error. */
 export async function requireOwnEvents(
   config: TriggersConfig,

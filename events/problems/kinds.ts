@@ -192,6 +192,7 @@ const kinds = {
   "function-fault": {},
   "function-warning": {},
   "function-disabled": {},
+  "function-process": { explains: ["function-fault"] },
   "function-loop": {},
   "function-overdue": {},
   "function-budget": {},
@@ -200,6 +201,7 @@ const kinds = {
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
   "crash-loop": {},
+  "restart-due": {},
   kubeconfig: { explains: ["cluster"] },
   rbac: { explains: ["cluster", "static-pods-unread"] },
   talosconfig: { explains: ["etcd-unread", "static-pods-unread", "baseline-unread"] },

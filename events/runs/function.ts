@@ -94,6 +94,8 @@ export interface FunctionSpec {
   readonly file?: string | undefined;
   /** A digest of `file` and of the files that it imports. */
   readonly digest?: string | undefined;
+  /** Set by the server: why the process of a site's function cannot be started now. The function's runs wait meanwhile. */
+  readonly whyUnavailable?: (() => string | undefined) | undefined;
   /** The site's configured budgets for restarts. */
   readonly budget?: { readonly perMachine: readonly Rate[]; readonly fleet: Rate } | undefined;
   /** Default: an interrupted run is parked if it has done more than cordon its machine. */

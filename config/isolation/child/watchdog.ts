@@ -1,8 +1,11 @@
 // A thread that ends the child when site code keeps its main thread busy or takes too much memory. It says where the code was.
+import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { descriptors, type Limits, type WatchdogReport } from "../protocol.ts";
 
 export interface Watchdog {
+  /** Resolves when the thread runs. A host that is short of memory may end the process before that. */
+  readonly started: Promise<unknown>;
   /** The event loop has begun another turn. */
   beat(): void;
   /** How long the code that runs now may keep the thread. The configured limit is the least. */
@@ -22,12 +25,14 @@ export function startWatchdog({ busyMs, memoryBytes }: Limits): Watchdog {
   const state = new Int32Array(new SharedArrayBuffer(12));
   const workerData: ThreadData = { busyMs, memoryBytes, state, descriptor: descriptors.watchdog, parent: process.ppid };
   // As source text, because a thread that loads TypeScript takes much more memory.
-  new Worker(`(${watch})()`, { eval: true, workerData }).on("error", process.abort).unref();
+  const thread = new Worker(`(${watch})()`, { eval: true, workerData }).on("error", process.abort);
+  thread.unref();
   const beat = (): void => void Atomics.add(state, 0, 1);
   // An idle process is not busy either.
   setInterval(beat, Math.min(1000, busyMs / 4)).unref();
   let calls = 0;
   return {
+    started: once(thread, "online"),
     beat,
     allow: (ms) => void Atomics.store(state, 1, Math.min(ms, 2 ** 31 - 1)),
     whileWaiting(wait) {

@@ -41,6 +41,14 @@ export const instanceHelp = {
       step("If the code is right and the cause is gone, enable a disabled function again", "lightsout functions resume <function>"),
     ],
   },
+  "function-process": {
+    meaning: "The child process for your functions does not start, so their runs wait. Built-in functions work, unless you have replaced them.",
+    causes: "A limit on memory, processes or open files, or a damaged installation.",
+    steps: [
+      step("Read the output of the process", "journalctl --unit lightsout"),
+      step("Remove the cause. Lightsout retries every minute. If the problem stays, see why your code is not loaded", "lightsout reload"),
+    ],
+  },
   "function-loop": {
     meaning: "Lightsout stopped a loop of functions that trigger each other.",
     causes: "A function reacts to an event that its own run causes.",
@@ -99,6 +107,11 @@ export const instanceHelp = {
       step("Save a bundle for a bug report", "lightsout support"),
     ],
     notes: ["The entry ends after 10 minutes of uptime, or a clean restart."],
+  },
+  "restart-due": {
+    meaning: "The installed Lightsout is not the build that is running. Until you restart it, changes to your functions are not loaded.",
+    causes: "The package was upgraded or rolled back while the server was running.",
+    steps: [step("Restart Lightsout. Open runs continue afterwards", "sudo systemctl restart lightsout")],
   },
   "unreadable-event": {
     meaning: "The store holds an event that cannot be read. The audit log and the feed omit its data, and backups keep it whole.",

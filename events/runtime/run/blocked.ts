@@ -4,7 +4,7 @@ import { RefusedError } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 import { pauseOf, retryStore } from "./waits.ts";
 
-/** The step that the runtime records for a run that waited while its function was paused. */
+/** The step that the runtime records for a run that waited while its function was paused or unavailable. */
 export const resumedStep = "wait until the function is resumed";
 const recheckMs = 15_000;
 
@@ -27,4 +27,26 @@ export async function untilUnblocked(context: RunContext): Promise<void> {
     control.boundary();
   }
   await journal.append({ is: "done", step: resumedStep });
+}
+
+/**
+ * Waits while the process of a site's function cannot be started. That time does not count against the run's timeout.
+ *
+ * @param isPaused the journal already ends in such a wait, for example an approval request, which must stay the last entry
+ */
+export async function untilAvailable(context: RunContext, isPaused: boolean): Promise<void> {
+  const { control, journal, runtime, spec } = context;
+  if (!spec.whyUnavailable) return;
+  const since = runtime.clock.now();
+  let reason = spec.whyUnavailable();
+  if (reason !== undefined && !isPaused) await journal.append({ is: "waiting", step: resumedStep, reason, paused: true });
+  for (; reason !== undefined; reason = spec.whyUnavailable()) {
+    const waitMs = pauseOf(context, since, recheckMs);
+    context.show({ status: "waiting", step: resumedStep, reason, nextWake: runtime.clock.now() + waitMs });
+    await control.wait(waitMs);
+    control.boundary();
+  }
+  // The wait may have begun before a restart.
+  const last = journal.entries.findLast((entry) => "step" in entry);
+  if (last?.is === "waiting" && last.step === resumedStep && last.guard !== "pause") await journal.append({ is: "done", step: resumedStep });
 }

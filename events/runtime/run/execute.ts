@@ -16,7 +16,7 @@ import type { RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
-import { untilUnblocked } from "./blocked.ts";
+import { untilAvailable, untilUnblocked } from "./blocked.ts";
 import { backInService, recordedEnd } from "./called-off.ts";
 import { claimMachine } from "./claim.ts";
 import { afterCleanup } from "./cleanup.ts";
@@ -121,8 +121,9 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
     if (needsMachine) {
       await untilUnblocked(context);
       await skipIfRunning(context);
-      await claimMachine(context);
     }
+    await untilAvailable(context, isPaused(context.journal.entries));
+    if (needsMachine) await claimMachine(context);
     await noteExecuting(context, !isWaitingInStep(context.journal.entries));
     for (;;) {
       const end = await runFromTop(context, steps);

@@ -119,6 +119,8 @@ async function unreadyPath({ controller, event, functions }: RecoveryPath, runti
   const unstable = controller === "recovery" ? whyApiIsUnstable(runtime) : undefined;
   if (unstable !== undefined) return { state: "blocked", key: "cluster-unstable", reason: unstable };
   if (functions.length === 0) return { state: "blocked", key: "no-function", reason: `no function restarts a machine after ${event}` };
+  const unavailable = functions.find((spec) => spec.whyUnavailable?.() !== undefined);
+  if (unavailable) return { state: "blocked", key: "function-disabled", reason: `the function ${unavailable.id} cannot be started` };
   return (await Promise.all(functions.map(({ id }) => unreadyFunction(id, runtime)))).find((one) => one !== undefined);
 }
 

@@ -14,12 +14,12 @@ export default defineFunction({ id: "${id}", apiVersion: 2, on: defineMachineEve
 });`;
 
 /** A lab whose Lightsout runs in this process, with these files as its functions. */
-export async function startSite(context, files, more = {}) {
+export async function startSite(context, files, more = {}, env = {}) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-own-"));
   context.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const write = (name, text) => writeFileSync(join(folder, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
-  const scene = await startScene(context, { watch: false, change: (config) => Object.assign(config, { functions: folder, ...more }) });
+  const scene = await startScene(context, { watch: false, env, change: (config) => Object.assign(config, { functions: folder, ...more }) });
   const send = async (type, data = { machine: "gpu" }) => (await scene.call("POST", "/v1/events", { type, data })).runs[0];
   const journal = async (run) => {
     const summary = await scene.lightsout.worker.runs.get(run);
