@@ -315,6 +315,8 @@ export interface DemoOptions {
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;
   readonly store?: string;
+  /** The URL of the NATS server for events and their results, or `true` to start one. */
+  readonly nats?: string | true;
   readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu" | "functions" | "lifecycle";
   /** A folder with functions that the lab loads. */
   readonly functions?: string;

@@ -61,7 +61,7 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
 
   async function anonymously(event: Omit<Incoming, "origin">, key: string): Promise<Accepted> {
     if (operator.events.some(({ origin, type }) => type === event.type && origin === "operator")) {
-      const where = tokens ? "here" : "set nats.operatorEvents in lightsout.yaml and send it here";
+      const where = tokens ? "here" : "set nats.operatorEvents to true in lightsout.yaml and send it here";
       const hint = `Send it as an operator: with a token over HTTP, or ${where} with a program's token in the header Authorization: Bearer <token>`;
       throw forbidden(`only an operator may send ${event.type}`, hint);
     }

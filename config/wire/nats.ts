@@ -17,12 +17,12 @@ export interface NatsControllers {
 export async function natsControllers(
   config: Config,
   { operator, tokenUses, worker }: { readonly worker: Worker; readonly operator: OperatorApi; readonly tokenUses: TokenUses },
+  tokens: Config["http"]["tokens"] | undefined = config.nats?.operatorEvents ? config.http.tokens : undefined,
 ): Promise<NatsControllers> {
   const connection = triggerConnection(config);
   if (!connection) return {};
   const { createAccept, feedController, triggersController } = await import("#adapters/nats/mod.ts");
   const { runtime } = worker;
-  const tokens = config.nats?.operatorEvents ? config.http.tokens : undefined;
   const address = { ...natsAddress(connection), failsFast: true };
   const machines = new Set(config.machines.map(({ name }) => name));
   const triggers = triggersController({

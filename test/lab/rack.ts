@@ -50,6 +50,7 @@ export interface Rack {
    * @param more keys beside those of the rack, and for each machine beside its own
    */
   readonly yaml: (options: {
+    site?: string | undefined;
     store: string;
     listen: string;
     more?: Readonly<Record<string, unknown>>;
@@ -197,9 +198,9 @@ async function assembleRack(options: RackOptions, parts: Parts): Promise<Rack> {
     talosconfig: authority.talosconfig(["os:admin"]),
     assets,
     env: { LAB_BMC_PASSWORD: password },
-    yaml: ({ store, listen, more = {}, moreOf = () => ({}), without = [] }) =>
+    yaml: ({ site = "lab", store, listen, more = {}, moreOf = () => ({}), without = [] }) =>
       [
-        "site: lab",
+        `site: ${site}`,
         `store: ${store}`,
         stringify({
           http: { listen },

@@ -42,10 +42,18 @@ function checked(seq: string): string {
   throw new Failure("usage", `"${seq}" is not a number`, { hint: "`lightsout dead` lists them" });
 }
 
+/** An event that was refused over NATS is stored as it arrived, so only its subject names the type. */
+function eventName(event: unknown): string {
+  const { subject, type } = Object(event) as { readonly subject?: unknown; readonly type?: unknown };
+  if (type !== undefined) return String(type);
+  if (typeof subject !== "string") return "unreadable";
+  return /^lightsout\.[^.]+\.in\.([^.]+)/.exec(subject)?.[1] ?? subject;
+}
+
 const row = ({ seq, at, event, function: name, run, reason }: DeadLetter) => [
   String(seq),
   at,
-  typeof event === "object" && event !== null && "type" in event ? String(event.type) : "unreadable",
+  eventName(event),
   name,
   run?.slice(0, 12),
   reason,

@@ -23,7 +23,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoOptions, "all" | "fault" | "functions" | "store"> & {
+type Flags = Pick<DemoOptions, "all" | "fault" | "functions" | "nats" | "store"> & {
   readonly alert?: DemoOptions["alerts"];
   readonly once?: boolean;
   readonly stay?: boolean;
@@ -62,6 +62,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .addOption(new Option("--stay", "keep running when the story has ended, with the dashboard").conflicts("once"))
     .option("--functions <folder>", "load your own functions into the lab, and reload them when they change")
     .option("--alert <name=event>", "turn this alert into an event, like a rule in alertmanager.alerts; can be repeated", addAlertRule)
+    .option("--nats [url]", "receive events and publish results over NATS; without a URL, start the nats-server on your PATH")
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(
       new Option(
@@ -70,7 +71,7 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoOptions["story"], { alert, all, fault, functions, once, stay, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { alert, all, fault, functions, nats, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
@@ -78,6 +79,10 @@ export function demoCommand(program: Command, shell: Shell): void {
         if (functions !== undefined && story === "functions")
           throw new Failure("usage", "The functions story uses its own function", {
             hint: "To run yours: lightsout demo --functions <folder>",
+          });
+        if (nats !== undefined && (story !== undefined || once || shell.json))
+          throw new Failure("usage", "--nats waits for your events, so it cannot be used with a story, --once or --json", {
+            hint: "lightsout demo --nats",
           });
         if (stay && shell.json)
           throw new Failure("usage", "--json prints one result and exits, so it cannot be used with --stay", {
@@ -88,6 +93,7 @@ export function demoCommand(program: Command, shell: Shell): void {
           ...(all && { all }),
           once: once === true || shell.json || (!stay && story !== undefined && story !== "scale"),
           ...(story !== undefined && { story }),
+          ...(nats !== undefined && { nats }),
           ...(store !== undefined && { store }),
           ...(functions !== undefined && { functions }),
           ...(alert !== undefined && { alerts: alert }),

@@ -41,16 +41,17 @@ interface Plan {
   readonly as: (seen: UpgradeEvidence, lab: Lab) => boolean;
 }
 
-const to = "v1.14.0";
+/** The version to which the lab's machines can be upgraded. */
+export const newerTalos = "v1.14.0";
 const serves = ({ machine, ready, schedulable, gpus }: UpgradeEvidence, { rack }: Lab) =>
   ready && schedulable && gpus === rack.host(machine).gpus;
 
 const plans: Readonly<Record<Story, Plan>> = {
   upgrade: {
-    asks: { type: "upgrade-requested", data: { machine: "gpu-02", version: to } },
+    asks: { type: "upgrade-requested", data: { machine: "gpu-02", version: newerTalos } },
     machines: () => ["gpu-02"],
-    says: `Upgrading gpu-02 to Talos ${to}`,
-    as: (seen, lab) => serves(seen, lab) && seen.version === to && seen.bootIdChanged,
+    says: `Upgrading gpu-02 to Talos ${newerTalos}`,
+    as: (seen, lab) => serves(seen, lab) && seen.version === newerTalos && seen.bootIdChanged,
   },
   rebuild: {
     asks: { type: "rebuild-requested", data: { machine: "gpu-01" } },
@@ -80,7 +81,7 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   const { rack, lightsout } = lab;
   const { as, asks, machines, says } = plans[story];
   const names = machines(lab);
-  if (options.rollback) for (const name of names) rack.talos(name).os.faults.badVersions.set(to, "crashes");
+  if (options.rollback) for (const name of names) rack.talos(name).os.faults.badVersions.set(newerTalos, "crashes");
   const before = new Map(names.map((name) => [name, rack.host(name).bootId()]));
   options.say(says);
   const { runs } = await lightsout.worker.accept({ ...asks, ...person });
