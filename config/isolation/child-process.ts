@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { getCompileCacheDir } from "node:module";
 import type { Duplex } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { type EventDefinition, explain, humanDuration, jsonText, LightsoutError, systemClock, withinOr, RunLostError } from "#events";
+import { type EventDefinition, explain, humanDuration, jsonText, LightsoutError, RunLostError, systemClock, withinOr } from "#events";
 import { siteLocationOf } from "#events/runtime/run/faults.ts";
 import { createBridge, type Message } from "./bridge.ts";
 import { notStartedError, otherBuildError } from "./handshake.ts";
@@ -157,7 +157,8 @@ function spawnChild(options: ChildOptions, listeners: ChildListeners): Pick<Chil
     if (silentChecks > silence.checks) kill({ reason: "its process stopped responding", culprit: running, isExternal: true });
   }, silence.everyMs).unref();
 
-  for (const output of [pipe(1), pipe(2)]) readLines(output, maxOutputBytes, (line, isWhole) => listeners.onOutput(isWhole ? line : omittedOutput));
+  for (const output of [pipe(1), pipe(2)])
+    readLines(output, maxOutputBytes, (line, isWhole) => listeners.onOutput(isWhole ? line : omittedOutput));
   pipe(descriptors.fromServer).on("error", () => undefined);
   const readJson = <Content>(descriptor: number, onContent: (content: Content) => void): void =>
     readLines(pipe(descriptor), maxMessageBytes, (line) => {

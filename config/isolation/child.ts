@@ -6,12 +6,12 @@ import { jsonText } from "#events";
 // Loaded now, so that its time does not count against the first file that imports `lightsout`.
 import "#functions/mod.ts";
 import { limitHeap } from "../serve/heap.ts";
+import { runningBuild } from "../wire/version.ts";
 import { createBridge, type Message, type Result } from "./bridge.ts";
 import { createChildApi } from "./child/api.ts";
 import { createOwners } from "./child/owners.ts";
 import { childSpecials } from "./child/specials.ts";
 import { startWatchdog } from "./child/watchdog.ts";
-import { runningBuild } from "../wire/version.ts";
 import { otherBuildError } from "./handshake.ts";
 import { readLines } from "./lines.ts";
 import { type ChildOptions, descriptors, type Handshake, type Note } from "./protocol.ts";

@@ -88,7 +88,7 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
     life = undefined;
     paused = sleep(ms, undefined, { signal: closing.signal }).catch(() => undefined);
     // Without waiting for an event, because a file may start timers when it is imported.
-    void paused.then(() => closing.signal.aborted || currentLife());
+    void paused.then(() => (closing.signal.aborted ? undefined : currentLife()));
   }
 
   function currentLife(): Promise<Life | LightsoutError> {

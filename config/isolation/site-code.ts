@@ -1,15 +1,26 @@
 // Loads the site's functions in child processes. The server never imports a site's file.
 import { totalmem } from "node:os";
 import { basename } from "node:path";
-import { explain, type FunctionSpec, isSameJson, LightsoutError, milliseconds, present, singleRecord, humanDuration, systemClock, withinOr } from "#events";
+import {
+  explain,
+  type FunctionSpec,
+  humanDuration,
+  isSameJson,
+  LightsoutError,
+  milliseconds,
+  present,
+  singleRecord,
+  systemClock,
+  withinOr,
+} from "#events";
 import type { Config } from "../schema/schema.ts";
 import { functionFiles } from "../wire/function-files.ts";
 import { digestOf, readSources } from "../wire/function-sources.ts";
 import { builtinFunctions, withOwnFunctions } from "../wire/functions.ts";
 import { runningBuild } from "../wire/version.ts";
-import { notStartedError } from "./handshake.ts";
 import { type FileFacts, openFaults } from "./faults.ts";
 import { createGroup, type Group } from "./group.ts";
+import { notStartedError } from "./handshake.ts";
 import type { FunctionDescription, Limits } from "./protocol.ts";
 import { type CodeAccess, createEventStandIns, functionStandIn } from "./stand-ins.ts";
 import type { SiteCodeSurroundings } from "./surroundings.ts";
@@ -66,7 +77,11 @@ function handshake(group: Group, { startWithinMs }: SiteCodeSurroundings): Promi
 }
 
 /** Stands in for a group whose files were not loaded. */
-const unusable = (group: Group, error: LightsoutError): Group => ({ ...group, startFailure: () => error, open: () => Promise.reject(error) });
+const unusable = (group: Group, error: LightsoutError): Group => ({
+  ...group,
+  startFailure: () => error,
+  open: () => Promise.reject(error),
+});
 
 export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCodeSurroundings): Promise<SiteCode> {
   const { log, store } = surroundings;

@@ -11,8 +11,8 @@ import {
   LightsoutError,
   present,
   RefusedError,
-  RunLostError,
   type RemoteEvent,
+  RunLostError,
   systemClock,
   withinOr,
 } from "#events";

@@ -77,7 +77,8 @@ export function watchConfig(
       }
       logged = reason;
       // A restart that is due has its own problem, and the files are not at fault.
-      if (code !== restartDue) serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
+      if (code !== restartDue)
+        serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
       throw error;
     }
   };

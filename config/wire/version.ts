@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { readTextSync } from "#adapters/files/read.ts";
 
 interface Manifest {
   readonly version: string;
@@ -6,7 +7,8 @@ interface Manifest {
   readonly digest?: string;
 }
 
-const readManifest = (): Manifest => JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as Manifest;
+const readManifest = (): Manifest =>
+  JSON.parse(readTextSync(fileURLToPath(new URL("../../package.json", import.meta.url)), "code")) as Manifest;
 const buildOf = ({ digest, version }: Manifest): string => (digest === undefined ? version : `${version}+${digest}`);
 const atStart = readManifest();
 

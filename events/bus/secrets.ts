@@ -46,14 +46,14 @@ export function createSecrets(values: Readonly<Record<string, string>> = {}): Si
     partsOf(value).flatMap(([label, part]) => spellingsOf(`${name}:${label}`, part)),
   );
   return {
-    ...createMasker(values, new Map([...wholes, ...parts])),
-    whole: createMasker(values, new Map(wholes)),
+    ...createMasker(new Map([...wholes, ...parts])),
+    whole: createMasker(new Map(wholes)),
     port: { get: (name) => (Object.hasOwn(values, name) ? values[name] : undefined) ?? refuseUnknown(name, names) },
   };
 }
 
 /** @param spellings the texts to hide, by their placeholders */
-function createMasker(values: Readonly<Record<string, string>>, spellings: ReadonlyMap<string, string>): Masker {
+function createMasker(spellings: ReadonlyMap<string, string>): Masker {
   // Where two spellings are equal, the first one names the placeholder.
   const placeholderOf = new Map([...spellings].reverse().map(([placeholder, spelling]) => [spelling, placeholder]));
   const searched = [...placeholderOf.keys()].filter(({ length }) => length >= minSecretLength);

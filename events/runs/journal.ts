@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { cut } from "../util/text/sanitize.ts";
 import { type CloudEvent, stableId } from "../catalogue/define-event.ts";
 import { type EventStore, encodeToken } from "../store/store.ts";
 import type { Clock } from "../util/clock.ts";
 import { jsonText } from "../util/deep-json.ts";
 import { explain, LightsoutError, TerminalError } from "../util/errors.ts";
 import type { Json } from "../util/json.ts";
+import { cut } from "../util/text/sanitize.ts";
 import { type Uptime, uptimeOf } from "../util/uptime.ts";
 import type { ActCode } from "./act-code.ts";
 import type { ActVerb } from "./permit.ts";

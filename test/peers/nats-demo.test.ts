@@ -48,7 +48,11 @@ test.skipIf(!server || !cli)("the commands that demo --nats prints work as typed
 
   const runs = [];
   for (const request of requests) runs.push(...JSON.parse(/^\{.*/m.exec(await type(request))[0]).runs);
-  const resultOf = (run) => subscriber.said.match(/^\{.*\n/gm)?.map((line) => JSON.parse(line).data).find((data) => data.run === run);
+  const resultOf = (run) =>
+    subscriber.said
+      .match(/^\{.*\n/gm)
+      ?.map((line) => JSON.parse(line).data)
+      .find((data) => data.run === run);
   await patiently(() => expect(runs.map(resultOf), demo.said).not.toContain(undefined));
   expect(runs.map(resultOf), demo.said).toMatchObject([
     { function: "node-lost", machine: "gpu-01", status: "ok" },

@@ -79,6 +79,6 @@ export async function openNats(given: string | true, parts: Parts): Promise<Demo
   const site = given === true ? "lab" : `demo-${randomBytes(3).toString("hex")}`;
   const url = given === true ? await startServer(parts) : await checkServer(given, site);
   const token = randomBytes(12).toString("hex");
-  const natsTokens = [{ name: "demo", role: "operator", program: true, sha256: tokenDigest(token) }] as const;
+  const natsTokens = [{ name: "demo", role: "operator", program: true, sha256: tokenDigest(token) } as const];
   return { lab: { site, natsTokens, more: { nats: { servers: url, feed: true } } }, lines: commandLines(url, site, token) };
 }

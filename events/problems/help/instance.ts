@@ -42,7 +42,8 @@ export const instanceHelp = {
     ],
   },
   "function-process": {
-    meaning: "The child process for your functions does not start, so their runs wait. Built-in functions work, unless you have replaced them.",
+    meaning:
+      "The child process for your functions does not start, so their runs wait. Built-in functions work, unless you have replaced them.",
     causes: "A limit on memory, processes or open files, or a damaged installation.",
     steps: [
       step("Read the output of the process", "journalctl --unit lightsout"),

@@ -30,23 +30,18 @@ export async function untilUnblocked(context: RunContext): Promise<void> {
 }
 
 /**
- * Waits while the process of a site's function cannot be started. That time does not count against the run's timeout.
- *
- * @param isPaused the journal already ends in such a wait, for example an approval request, which must stay the last entry
+ * Waits while the process of a site's function cannot be started. As in a long sleep, the time does not count against the run's timeout,
+ * and a recovery may take the run's machine.
  */
-export async function untilAvailable(context: RunContext, isPaused: boolean): Promise<void> {
+export async function untilAvailable(context: RunContext): Promise<void> {
   const { control, journal, runtime, spec } = context;
-  if (!spec.whyUnavailable) return;
   const since = runtime.clock.now();
-  let reason = spec.whyUnavailable();
-  if (reason !== undefined && !isPaused) await journal.append({ is: "waiting", step: resumedStep, reason, paused: true });
-  for (; reason !== undefined; reason = spec.whyUnavailable()) {
+  let reason = spec.whyUnavailable?.();
+  if (reason !== undefined) await journal.append({ is: "waiting", step: resumedStep, reason, untimed: true });
+  for (; reason !== undefined; reason = spec.whyUnavailable?.()) {
     const waitMs = pauseOf(context, since, recheckMs);
     context.show({ status: "waiting", step: resumedStep, reason, nextWake: runtime.clock.now() + waitMs });
     await control.wait(waitMs);
     control.boundary();
   }
-  // The wait may have begun before a restart.
-  const last = journal.entries.findLast((entry) => "step" in entry);
-  if (last?.is === "waiting" && last.step === resumedStep && last.guard !== "pause") await journal.append({ is: "done", step: resumedStep });
 }

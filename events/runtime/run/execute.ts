@@ -122,7 +122,7 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
       await untilUnblocked(context);
       await skipIfRunning(context);
     }
-    await untilAvailable(context, isPaused(context.journal.entries));
+    if (context.spec.whyUnavailable) await untilAvailable(context);
     if (needsMachine) await claimMachine(context);
     await noteExecuting(context, !isWaitingInStep(context.journal.entries));
     for (;;) {

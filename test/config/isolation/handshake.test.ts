@@ -13,11 +13,16 @@ vi.mock("#config/wire/version.ts", { spy: true });
 
 const exits = "process.exit(9);";
 const hangs = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120_000);";
-const isNewer = `const fs = require("node:fs"), read = fs.readFileSync;
-  fs.readFileSync = (file, ...rest) => String(file).endsWith("package.json") ? '{"version":"99.0.0"}' : read(file, ...rest);
+const isNewer = `const fs = require("node:fs"), open = fs.openSync;
+  fs.writeFileSync(__dirname + "/newer.json", '{"version":"99.0.0"}');
+  fs.openSync = (file, ...rest) => open(String(file).endsWith("package.json") ? __dirname + "/newer.json" : file, ...rest);
   require("node:module").syncBuiltinESMExports();`;
-const waits = own("waits", 'await step.waitFor("go", defineMachineEvent("pid"), { within: "3d", where: ({ reason }) => reason === "go" });');
-const files = { "waits.ts": waits, "pid.ts": own("pid", "return String(process.pid);", 'timeout: "2m"') };
+const waits = own(
+  "waits",
+  'await step.waitFor("go", defineMachineEvent("pid"), { within: "3d", where: ({ reason }) => reason === "go" });',
+);
+const holds = own("holds", 'await step.sleep("pause", "1h");', 'acts: ["cordon"]');
+const files = { "holds.ts": holds, "waits.ts": waits, "pid.ts": own("pid", "return String(process.pid);", 'timeout: "2m"') };
 
 /** Returns a function that sets the code that each later child runs first. */
 function preloadChildren(first = "") {
@@ -53,10 +58,12 @@ async function startWithPhone(context) {
 test("if no child starts, machines are recovered, one problem is sent, and runs wait beyond their timeout", async (context) => {
   const preload = preloadChildren();
   const { scene, ...site } = await startWithPhone(context);
+  const holder = await site.send("holds");
+  await site.waiting(holder, "pause");
   await scene.restart(async () => preload(exits));
   const queued = await site.send("pid", { machine: "gpu", reason: "go" });
   const cancelled = await site.send("pid", { machine: "other-1" });
-  for (const run of [site.open, queued, cancelled]) await site.waiting(run, "exited with code 9");
+  for (const run of [site.open, holder, queued, cancelled]) await site.waiting(run, "exited with code 9");
   const pastTimeout = scene.sleep(130_000);
   await scene.call("POST", `/v1/runs/${cancelled}/cancel`, {});
   expect(await site.ended(cancelled)).toMatch(/^cancelled/);
