@@ -1,6 +1,6 @@
 // Why a child cannot be used at all, whatever the site's files contain, and the problem that tells operators.
 import { hostname } from "node:os";
-import { type Clock, type FunctionSpec, LightsoutError, type LocalProblem, lightsout } from "#events";
+import { type RuntimeContext, LightsoutError, type LocalProblem, lightsout } from "#events";
 import { installedBuild, runningBuild } from "../wire/version.ts";
 
 /** The code of the error for a child of another build. */
@@ -18,15 +18,10 @@ export const otherBuildError = (): LightsoutError =>
 export const notStartedError = (reason: string): LightsoutError =>
   new LightsoutError("LO_FUNCTION", `the runtime for your functions did not start: ${reason}`, { hint: checkHost });
 
-interface WatchedCode {
-  readonly functions: readonly FunctionSpec[];
-  startFailure(): LightsoutError | undefined;
-}
-
 /** Returns the source of at most one problem: a restart is due, even on a site without functions, or else a child does not start. */
-export function handshakeProblems({ functions, startFailure }: WatchedCode, clock: Clock): () => LocalProblem[] {
+export function handshakeProblems(startFailure: () => LightsoutError | undefined, { clock, specs }: Pick<RuntimeContext, "clock" | "specs">): () => LocalProblem[] {
   const host = hostname();
-  const replacements = functions.filter(({ file, own }) => file !== undefined && own !== "added");
+  const replacements = specs.filter(({ own }) => own !== undefined && own !== "added");
   let installed = { build: runningBuild, readAt: Number.NEGATIVE_INFINITY };
   return () => {
     // Predictions ask for the problems once for each machine.

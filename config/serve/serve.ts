@@ -14,6 +14,8 @@ import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from ".
 
 /** How long a process whose store has failed may take to log out of devices. Its runs cannot be released. */
 const closeFailedMs = 10_000;
+/** How long a start waits for a child process that neither answers nor ends. Recovery does not run meanwhile. */
+const childStartWaitMs = 10_000;
 
 /** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
 export async function serve(options: {
@@ -42,7 +44,7 @@ export async function serve(options: {
   const reload = async (why: string) => (await watching.promise).reload(why);
   const start = async (crashes?: Crashes): Promise<Serving> => {
     const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-    return startServing(first, { log, listen, drills: true, choose, reload, crashes, resolver });
+    return startServing(first, { log, listen, drills: true, choose, reload, crashes, resolver, childStartWaitMs });
   };
   const stop = new AbortController();
   void stopping.then(() => stop.abort());

@@ -3,16 +3,13 @@ import { explain, type RuntimeContext, type Stop } from "#events";
 import { handshakeProblems } from "../isolation/handshake.ts";
 import type { SiteCode } from "../isolation/site-code.ts";
 
-/** How long a start waits for a child that neither answers nor ends. Recovery does not run meanwhile. */
-export const childStartWaitMs = 10_000;
-
 /** Reports a failed handshake or a restart that is due, and reloads the functions as soon as their child can start. */
 export function watchSiteCode(
   code: SiteCode,
-  { clock, localProblems, log }: Pick<RuntimeContext, "clock" | "localProblems" | "log">,
+  { clock, localProblems, log, specs }: Pick<RuntimeContext, "clock" | "localProblems" | "log" | "specs">,
   reload: ((why: string) => Promise<unknown>) | undefined,
 ): Stop {
-  localProblems.report("handshake", handshakeProblems(code, clock));
+  localProblems.report("handshake", handshakeProblems(code.startFailure, { clock, specs }));
   if (code.unloaded) log.note("error", explain(code.unloaded.error));
   let isStopped = false;
   // A reload reports its own failure.

@@ -1,15 +1,13 @@
-import { rmSync, writeFileSync } from "node:fs";
+import fs, { rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startPhone, topic } from "#config/commands/demo/people.ts";
 import { withSiteFunctions } from "#config/isolation/loader.ts";
-import { installedBuild } from "#config/wire/version.ts";
 import { backInService, recovered } from "#test/e2e/lab.ts";
 import { createServed } from "#test/e2e/served.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
 import { own, startSite } from "./rig.ts";
-
-vi.mock("#config/wire/version.ts", { spy: true });
 
 const exits = "process.exit(9);";
 const hangs = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120_000);";
@@ -33,10 +31,23 @@ function preloadChildren(first = "") {
   vi.stubEnv("NODE_OPTIONS", `--require "${file}"`);
   onTestFinished(() => {
     vi.unstubAllEnvs();
-    vi.mocked(installedBuild).mockReset();
     rmSync(folder, { recursive: true });
   });
   return set;
+}
+
+/** Does for this process what `isNewer` does for a child. Returns a function that undoes it. */
+function replaceManifest(folder) {
+  const newer = join(folder, "manifest");
+  writeFileSync(newer, '{"version":"99.0.0"}');
+  const { openSync } = fs;
+  const use = (open) => {
+    fs.openSync = open;
+    syncBuiltinESMExports();
+  };
+  use((file, ...rest) => openSync(String(file).endsWith("package.json") ? newer : file, ...rest));
+  onTestFinished(() => use(openSync));
+  return () => use(openSync);
 }
 
 async function startWithPhone(context) {
@@ -88,7 +99,7 @@ test("an upgrade under a running server asks for a restart, and neither a reload
   const { scene, ...site } = await startWithPhone(context);
   const before = await site.run("pid");
   preload(isNewer);
-  vi.mocked(installedBuild).mockReturnValue("99.0.0");
+  const rollBack = replaceManifest(site.folder);
   await site.notified("A restart of Lightsout");
   site.write("waits.ts", `${waits}\n`);
   await expect(scene.reload(() => ({}))).rejects.toMatchObject({ code: "LO_RESTART_DUE" });
@@ -98,9 +109,8 @@ test("an upgrade under a running server asks for a restart, and neither a reload
   await site.waiting(site.open, "another build");
   expect((await site.problem("restart-due")).what).toContain("the runs of your functions wait");
 
-  // The old package is installed again.
   preload("");
-  vi.mocked(installedBuild).mockReset();
+  rollBack();
   await site.send("pid", { machine: "gpu", reason: "go" });
   expect(await site.ended(site.open)).toBe("ok");
   await site.noProblem("restart-due");
