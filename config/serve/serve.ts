@@ -15,7 +15,7 @@ import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from ".
 /** How long a process whose store has failed may take to log out of devices. Its runs cannot be released. */
 const closeFailedMs = 10_000;
 /** How long a start waits for a child process that neither answers nor ends. Recovery does not run meanwhile. */
-const childStartWaitMs = 10_000;
+const minChildWaitMs = 10_000;
 
 /** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
 export async function serve(options: {
@@ -38,6 +38,8 @@ export async function serve(options: {
   const resolver = openResolver(options.config, process.env);
   installResolver(resolver);
   const stopping = stopSignal();
+  // On a slow host, the child needs about as long to load as this process has needed.
+  const childStartWaitMs = Math.max(minChildWaitMs, 3 * performance.now());
   const read: FileVersions = new Map();
   // The API answers a moment before the files are watched.
   const watching = Promise.withResolvers<ReturnType<typeof watchConfig>>();

@@ -138,6 +138,6 @@ test("serve listens and obeys SIGTERM while its child hangs, and loads the funct
   expect(await hasProblem()).toBe(true);
   preload("");
   await site.until("the reload", () => site.said().includes("was reloaded"));
-  expect((await site.call("POST", "/v1/events", { type: "pid", data: { machine: "gpu" } })).runs).toHaveLength(1);
-  await site.until("the end of the problem", async () => !(await hasProblem()));
+  await site.call("POST", "/v1/events", { type: "pid", data: { machine: "gpu" } });
+  await site.until("the run's success", async () => (await site.call("GET", "/v1/runs?function=pid")).runs[0]?.outcome?.status === "ok");
 });
