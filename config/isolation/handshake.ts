@@ -1,6 +1,6 @@
 // Why a child cannot be used at all, whatever the site's files contain, and the problem that tells operators.
 import { hostname } from "node:os";
-import { type RuntimeContext, LightsoutError, type LocalProblem, lightsout } from "#events";
+import { LightsoutError, type LocalProblem, lightsout, type RuntimeContext } from "#events";
 import { installedBuild, runningBuild } from "../wire/version.ts";
 
 /** The code of the error for a child of another build. */
@@ -19,7 +19,10 @@ export const notStartedError = (reason: string): LightsoutError =>
   new LightsoutError("LO_FUNCTION", `the runtime for your functions did not start: ${reason}`, { hint: checkHost });
 
 /** Returns the source of at most one problem: a restart is due, even on a site without functions, or else a child does not start. */
-export function handshakeProblems(startFailure: () => LightsoutError | undefined, { clock, specs }: Pick<RuntimeContext, "clock" | "specs">): () => LocalProblem[] {
+export function handshakeProblems(
+  startFailure: () => LightsoutError | undefined,
+  { clock, specs }: Pick<RuntimeContext, "clock" | "specs">,
+): () => LocalProblem[] {
   const host = hostname();
   const replacements = specs.filter(({ own }) => own !== undefined && own !== "added");
   let installed = { build: runningBuild, readAt: Number.NEGATIVE_INFINITY };

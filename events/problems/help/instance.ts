@@ -113,7 +113,7 @@ export const instanceHelp = {
     meaning: "The installed Lightsout is not the build that is running. Until you restart it, changes to your functions are not loaded.",
     causes: "The package was upgraded or rolled back while the server was running.",
     steps: [step("Restart Lightsout. Open runs continue afterwards", "sudo systemctl restart lightsout")],
-    notes: ["The entry ends a few minutes after the restart."],
+    notes: ["The entry can stay for a few minutes after the restart."],
   },
   "unreadable-event": {
     meaning: "The store holds an event that cannot be read. The audit log and the feed omit its data, and backups keep it whole.",
