@@ -69,7 +69,7 @@ export const machineHelp = {
     ],
   },
   "false-proof": {
-    meaning: "The machine kept running while its BMC reported Off. Its volumes were released, so they may have had two writers.",
+    meaning: "The machine kept running while its BMC or an operator reported it off. Its released volumes may have had two writers.",
     causes: "The BMC address belongs to a different machine, or the BMC reports a wrong power state.",
     steps: [
       step("Check the data on the machine's volumes"),

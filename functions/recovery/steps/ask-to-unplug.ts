@@ -1,8 +1,9 @@
 // While a recovery waits for a machine whose power it cannot cut, it asks an operator to unplug the machine. The request is no approval
 // request, so that no button and no `approve` can answer it.
-import { elapsedBetween, type ManualFence, minuteMs, present, StalledError, type Step } from "#events";
+import { answerOrReason, elapsedBetween, type ManualFence, minuteMs, present, StalledError, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { hasPowerControl } from "../../shared/probes/lost.ts";
+import { requireOutlets } from "../../shared/probes/mains.ts";
 import { watchesOf } from "../../shared/probes/watcher.ts";
 import type { LossVerdict } from "../../shared/rules/recovery/loss.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
@@ -28,15 +29,25 @@ const waitTexts: Readonly<Record<Cause, string>> = {
 };
 
 /** Why only an operator can cut the power; `undefined` if the machine is not lost, or if the recovery has another way to continue. */
-function causeOf(machine: string, { is }: LossVerdict, isAfterWake: boolean, ports: Ports): Cause | undefined {
+async function causeOf(
+  machine: string,
+  { is }: LossVerdict,
+  isAfterWake: boolean,
+  ports: Ports,
+  signal: AbortSignal,
+): Promise<Cause | undefined> {
   const facts = ports.inventory.machine(machine);
-  if ((is !== "lost" && is !== "silent") || (facts.bmc && facts.mains)) return undefined;
+  if (is !== "lost" && is !== "silent") return undefined;
   if (!hasPowerControl(machine, ports)) return "no-bmc";
   if (cannotBeCut(facts)) return isAfterWake ? "failed-wake" : undefined;
   const reading = watchesOf(ports).get(machine)?.seen.last?.bmc;
   const hasAnswered = is === "lost" && !(typeof reading === "object" && reading.status.attested);
   if (hasAnswered) return undefined;
-  return facts.bmc ? "silent-bmc" : "silent-outlets";
+  if (!facts.mains) return "silent-bmc";
+  // The outlets can replace a dead BMC, unless they are dead too. They are asked twice, because one missed call proves nothing.
+  const outletsAnswer = async (): Promise<boolean> =>
+    typeof (await answerOrReason(() => requireOutlets(machine, ports, signal))) !== "string";
+  return facts.bmc && ((await outletsAnswer()) || (await outletsAnswer())) ? undefined : "silent-outlets";
 }
 
 async function hasJustGoneSilent(machine: string, { history }: Ports): Promise<boolean> {
@@ -66,16 +77,16 @@ export function createAskToUnplug(machine: string, isAfterWake: boolean, step: S
   };
 
   return async (reading, signal) => {
+    const judging = reading.then(async (verdict) => ({ verdict, cause: await causeOf(machine, verdict, isAfterWake, ports, signal) }));
     // A confirmation does not wait until the reading of a dead BMC has timed out.
-    while (askedFor && !(await ifQuick(reading, signal))) {
+    while (askedFor && !(await ifQuick(judging, signal))) {
       const unplugged = (await manualFences.attestation(machine)) === "confirms" && (await update(askedFor, signal));
       if (unplugged) return unplugged;
     }
-    const verdict = await reading;
+    const { cause, verdict } = await judging;
     const state = await manualFences.of(machine);
     askedFor = undefined;
     if (!state) return verdict;
-    const cause = causeOf(machine, verdict, isAfterWake, ports);
     if (cause && step.left("out-of-service-taint") && (await ports.cluster.node(machine, signal))?.outOfService)
       return { is: "unplugged", why: "it is already fenced", cause, isFenced: true };
     if (!cause || (await manualFences.attestation(machine)) === "unrequested") {
@@ -83,10 +94,11 @@ export function createAskToUnplug(machine: string, isAfterWake: boolean, step: S
       if (state.manualFence && !isPlan) await manualFences.set(machine, present({ fenceRequest: state.fenceRequest }));
       return verdict;
     }
-    if (verdict.is === "silent" && !state.manualFence && (await hasJustGoneSilent(machine, ports))) return verdict;
+    const reason = verdict.is === "silent" ? `${waitTexts[cause]} (${verdict.why})` : waitTexts[cause];
+    if (verdict.is === "silent" && !state.manualFence && (await hasJustGoneSilent(machine, ports))) throw new Error(reason);
     askedFor = cause;
     const unplugged = !isPlan && (await update(cause, signal));
     if (unplugged) return unplugged;
-    throw new StalledError(verdict.is === "silent" ? `${waitTexts[cause]} (${verdict.why})` : waitTexts[cause]);
+    throw new StalledError(reason);
   };
 }

@@ -3,6 +3,7 @@ import { checkAttestation } from "#config/wire/attested.ts";
 import { manualFenceOf } from "#events";
 import remove from "#functions/install/remove.ts";
 import powerOff from "#functions/power/power-off.ts";
+import powerOn from "#functions/power/power-on.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
 import recover from "#functions/recovery/recover.ts";
 import { assemble } from "../assemble.ts";
@@ -18,10 +19,11 @@ const web = { name: "web", owner: "Deployment/web" };
 
 async function start(facts: object = noBmc) {
   const machines = rack.slice(0, 5).map((name) => ({ name, ...(name === machine && facts) }));
-  const rig = await startRig({ machines, functions: [nodeLost, recover, powerOff, remove] });
+  const rig = await startRig({ machines, functions: [nodeLost, recover, powerOff, powerOn, remove] });
   const box = rig.world.machine(machine);
   Object.assign(box, { pods: [database, web], volumes: ["pvc-1"] });
   box.bmc.silent = !("switchedBy" in facts);
+  for (const outlet of box.outlets) outlet.silent = true;
   const fence = async () => manualFenceOf(await rig.runtime.incidents.of(machine));
   const reaches = (stage?: string, withinMs = 10 * minutes) =>
     rig.until(`stage ${stage}`, async () => (await fence())?.stage === stage, withinMs);
@@ -57,6 +59,8 @@ async function startFenced(facts?: object) {
 test.each([
   ["no BMC", { ...noBmc, trust: "ask", pet: true }, "no-bmc"],
   ["a dark BMC", { trust: "ask" }, "silent-bmc"],
+  ["a dark plug", { ...noBmc, outlets: 1 }, "silent-outlets"],
+  ["a dark BMC and dark outlets", { outlets: 2 }, "silent-outlets"],
   ["no BMC, as a control plane", { ...noBmc, role: "control-plane" }, "no-bmc"],
   ["a failed wake", { switchedBy: "wol", foundOff: "power-on" }, "failed-wake"],
 ])("with %s, one confirmation frees the pods, and the machine returns with no further command", async (_, facts, cause) => {
@@ -75,7 +79,9 @@ test.each([
 test("the wait for the repair outlasts the attestation and the run's timeout, and holds back no other recovery", async () => {
   const { expectReturn, rig, run } = await startFenced();
   const entries = (await rig.journal(run)).length;
+  const stored = await rig.runtime.store.kv.list("incidents");
   await rig.pass(5 * 60);
+  expect(await rig.runtime.store.kv.list("incidents")).toEqual(stored);
   expect(await rig.journal(run)).toHaveLength(entries);
   await lost(rig, "gpu-03");
   await rig.until("the other machine is back", () => serves(rig.world.machine("gpu-03")), 10 * minutes);
@@ -105,6 +111,29 @@ test("recover starts a machine that stays off after it is plugged in", async () 
   const run = await rig.say("recovery-requested", { machine });
   await rig.answer(run, true);
   expect([await rig.ended(run), serves(box)]).toEqual(["ok", true]);
+});
+
+test("power on starts such a machine too", async () => {
+  const { box, fence, rig } = await startFenced(darkBmc);
+  box.bmc.silent = false;
+  const run = await rig.say("power-on-requested", { machine });
+  expect([await rig.ended(run), serves(box), box.node.taintedAt, await fence()]).toEqual(["ok", true, undefined, undefined]);
+});
+
+test("a fenced machine can be retired, and its volumes stay free", async () => {
+  const { box, reaches, rig } = await startFenced();
+  await rig.say("node-retired", { machine, reason: "beyond repair" });
+  await reaches(undefined, minutes);
+  expect([box.did.untaint, box.node.unschedulable]).toEqual([0, true]);
+});
+
+test("a fenced machine can be removed after its confirmation has expired, with a new one", async () => {
+  const { box, confirm, rig } = await startFenced();
+  await rig.pass(250);
+  await confirm();
+  const removal = await rig.say("removal-requested", { machine });
+  await rig.answer(removal, true);
+  expect([await rig.ended(removal), box.node.exists]).toEqual(["ok", false]);
 });
 
 test("a cancelled recovery withdraws its request", async () => {

@@ -267,11 +267,13 @@ describe("the revival of a BMC", () => {
   });
 
   test("takes over from a recovery whose BMC stopped answering when the machine was off", async () => {
-    const { agreed, box, ended, lose, order, until } = await startFed(server);
+    const { agreed, box, lose, order, summary, until } = await startFed(server);
     const recovery = await lose();
-    await until("it is tainted", () => box.did.taint === 1);
+    await until("it is off", () => box.power() === "off");
+    box.bmc.ignores = 1;
+    await until("the power-on is sent", () => box.writes.at(-1)?.verb === "power-on");
     box.bmc.silent = true;
-    expect(await ended(recovery)).toBe("parked");
+    await until("it stalls", async () => (await summary(recovery))?.stalled);
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 
