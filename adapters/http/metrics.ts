@@ -57,12 +57,18 @@ function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigu
   const isBlind = machines.some(({ state }) => state === "unknown");
   const states = machineStates.filter((state) => !isBlind || (state !== "ready" && state !== "not-ready"));
   const pools = [...Map.groupBy(machines, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", states, { pool }));
-  const causes = attention.map((entry) => ({ cause: kindOfEntry(entry) }));
+  // Up to 0.6.0, a blackout had the causes `off` and `cluster`, and alerts on those must still fire.
+  const kinds = attention.map(kindOfEntry).flatMap((kind) => (kind === "blackout" ? [kind, "off", "cluster"] : [kind]));
+  const causes = kinds.map((cause) => ({ cause }));
   yield ["lightsout_machines", "Machines in each state.", pools];
   yield ["lightsout_runs", "Runs that have not finished.", countBy(runs, "status", ["queued", "running", "waiting", "asking", "parked"])];
   yield ["lightsout_attention", "Problems that need attention, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];
   const present = [...new Set(causes.map(({ cause }) => cause))];
-  yield ["lightsout_attention_causes", "Problems that need attention, by cause.", countBy(causes, "cause", present)];
+  yield [
+    "lightsout_attention_causes",
+    "Problems that need attention, by cause. A blackout also counts as off and cluster.",
+    countBy(causes, "cause", present),
+  ];
   const diagnoses = machines.flatMap(({ diagnosis }) => diagnosis ?? []);
   const codes = [...new Set(diagnoses.map(({ code }) => code))];
   yield ["lightsout_diagnoses", "Machines that should be in service but are not, by cause.", countBy(diagnoses, "code", codes)];

@@ -7,7 +7,10 @@ import { machine, reason } from "./fields.ts";
 export const awakeFor = z
   .string()
   .regex(durationPattern, "use a duration such as 30m or 2h")
-  .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<Duration, Duration>;
+  .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<
+  Duration,
+  Duration
+>;
 
 /** Set if Lightsout has decided this itself. The run then checks that the reason still holds. */
 const planned = z.literal(true).optional();

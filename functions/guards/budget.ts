@@ -73,7 +73,12 @@ function limitHint(intent: ActIntent, { part }: Budget, specs: readonly Function
  * reserves its share of the budget before it powers the machine off, and keeps it unless the run is a successful Talos upgrade. Your
  * functions and programs each have their own budget for the fleet, and never use up a machine's last recovery.
  */
-export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[]; runs?: Runs }): BuiltinGuard {
+export function budgetGuard(options: {
+  reservations: Reservations;
+  now: () => number;
+  specs?: readonly FunctionSpec[];
+  runs?: Runs;
+}): BuiltinGuard {
   const { reservations, now, runs, specs = [] } = options;
   const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, specs);
   const usesBudget = (intent: ActIntent): boolean => budgetsFor(intent).length > 0;

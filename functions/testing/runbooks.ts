@@ -19,6 +19,7 @@ import sleep from "../scaling/sleep.ts";
 import wake from "../scaling/wake.ts";
 import type { Ports } from "../shared/define/define.ts";
 import { createChildRuns } from "../shared/fleet/child-runs.ts";
+import { createScaleRecords } from "../shared/records/scaling.ts";
 import type { Policy, Scale } from "../shared/rules/policy.ts";
 import { acceptingOlderPorts } from "./older-ports.ts";
 
@@ -44,6 +45,13 @@ function withWorkerPorts(ports: Ports, runtime: RuntimeContext): Ports {
   return { ...ports, childRuns, capacity };
 }
 
+/** On a site, the scaler removes the record of a planned wake when its machine serves. The record would keep the machine awake. */
+async function forgetPlannedWake(machine: string, { store }: RuntimeContext): Promise<void> {
+  const records = createScaleRecords(store);
+  const planned = (await records.wakes()).value[machine];
+  if (planned) await records.changeWake(machine, planned.run, () => undefined);
+}
+
 /** The same runbook, with the ports of its worker. A power runbook keeps the test's own ports, unless a machine was put to sleep. */
 export function onTestWorker(runbook: FunctionSpec): FunctionSpec {
   const spec = acceptingOlderPorts(runbook);
@@ -53,6 +61,7 @@ export function onTestWorker(runbook: FunctionSpec): FunctionSpec {
     const scales = runbook === scaleUp || (await runtime.store.log.subjects("journal", journalSubject(sleep.id, "*"))).length > 0;
     if (!scales && powerRunbooks.includes(runbook)) return await spec.handler(context);
     const ports = withWorkerPorts(scales ? { ...given, policy: withScaling(given) } : given, runtime);
+    if (runbook === sleep) await forgetPlannedWake(context.event.subject, runtime);
     // On a site, the scaler keeps this watch open.
     const stopWatching = scales ? await ports.scheduling.watch(() => undefined) : undefined;
     try {

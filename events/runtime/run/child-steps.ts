@@ -7,7 +7,7 @@ import { builtinEvents } from "../../catalogue/shadowing.ts";
 import { type Entry, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../runs/journal.ts";
 import { hasActed, inheritedRuns, openObligations } from "../../runs/journal-queries.ts";
 import { endingText, outcomeOfEnd } from "../../runs/outcome.ts";
-import { type Duration, hourMs, milliseconds } from "../../util/duration.ts";
+import { type Duration, milliseconds } from "../../util/duration.ts";
 import { RefusedError, TerminalError } from "../../util/errors.ts";
 import { canonical, isObject, present } from "../../util/json.ts";
 import { elapsedSince } from "../../util/uptime.ts";
@@ -146,7 +146,7 @@ async function passOnMarks(context: RunContext, machine: string): Promise<void> 
   for (const { kind } of obligations) await journal.append({ is: "cleared", kind });
 }
 
-/** Returns the child's last entry, or `undefined` if its run will never start. */
+/** Returns the child's last entry, or `undefined` if its function was removed before it started. */
 async function untilEnded(context: RunContext, step: string, requested: Requested, request: ChildRequest): Promise<Finished | undefined> {
   const { within } = request;
   const { control, journal, runtime } = context;
@@ -155,8 +155,7 @@ async function untilEnded(context: RunContext, step: string, requested: Requeste
   const subject = journalSubject(child.function, child.run);
   const reason = `waiting for the ${request.what} (run ${child.run})`;
   await journal.append({ is: "waiting", step, reason, paused: true });
-  // An instance that lacks the function may have taken the event, even if this instance has the function.
-  const startsBy = clock.mono() + (runtime.specs.some(({ id }) => id === child.function) ? hourMs : recheckMs);
+  const isRemoved = !runtime.specs.some(({ id }) => id === child.function);
   let isOverdue = false;
   for (;;) {
     const last = (await retryStore(context, () => store.log.last("journal", subject)))?.data as Entry | undefined;
@@ -164,7 +163,7 @@ async function untilEnded(context: RunContext, step: string, requested: Requeste
       if (request.isRestart) endIfSkipped(context, last);
       return last;
     }
-    if (!last && clock.mono() >= startsBy) return undefined;
+    if (!last && isRemoved) return undefined;
     if (within && !isOverdue && elapsedSince(requested, clock) >= milliseconds(within)) {
       isOverdue = true;
       await retryStore(context, () => cancelUnlessBegun(context, child, within));

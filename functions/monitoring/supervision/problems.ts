@@ -77,11 +77,13 @@ function ofPause({ id, on, own }: FunctionSpec, pause: PauseSetting | undefined)
  * Returns one problem for all warnings about a file. Its severity is `news`, unless the function replaces a built-in function by accident.
  */
 function ofWarnings(spec: FunctionSpec, runWarnings: RunWarnings, pause: PauseSetting | undefined): Problem[] {
-  const { file, id, replaces } = spec;
+  const { acts, file, id, own, replaces } = spec;
   const warnings = file === undefined ? [] : warningsOfFunction(spec, runWarnings, pause?.since);
   const [first] = warnings;
   if (!first) return [];
-  const isAccident = isRunbookId(id) && !replaces;
+  // Up to 0.6.0 there was no `replaces`. A function that has a runbook's id and event, and actions of its own, is meant to do its work.
+  const isDeliberate = replaces || (own === "replacement" && acts.length > 0);
+  const isAccident = isRunbookId(id) && !isDeliberate;
   return [
     {
       kind: "function-warning",

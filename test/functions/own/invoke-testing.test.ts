@@ -89,6 +89,17 @@ test.for([
   expect([status, did("on")(world), world.machine(machine).node.unschedulable], lines.join("\n")).toEqual(["ok", 1, false]);
 });
 
+test("a pool scales up, down and up again", async () => {
+  const handler = async ({ step }) => {
+    await step.invoke("up", lo.scaleUpRequested, { pool: "workers", add: 1 });
+    await step.invoke("release", lo.scaleUpRequested, { pool: "workers", to: 0 });
+    await step.invoke("down", lo.sleepRequested, { machine, drain: true });
+    await step.invoke("up again", lo.scaleUpRequested, { pool: "workers", add: 1 });
+  };
+  const { reason, status, world } = await run(handler, { asleep: [machine] });
+  expect([status, did("on")(world)], reason).toEqual(["ok", 2]);
+});
+
 test("invoked gives outcomes without runs", async () => {
   const handler = async ({ step }) => {
     await step.notify("report", (await step.invoke("helper", restarter.on, { machine })).result);

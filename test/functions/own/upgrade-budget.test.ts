@@ -10,7 +10,11 @@ async function upgradeAsProgram({ worker }, name) {
   return (await worker.accept({ ...sender, type: "upgrade-requested", data: { machine: name, version } })).runs[0];
 }
 
-test.for([["one after another", 1], ["all at once", 1], ["all at once", 7]])("a pipeline requests seven upgrades, %s, with maxUnavailable %i", async ([how, maxUnavailable]) => {
+test.for([
+  ["one after another", 1],
+  ["all at once", 1],
+  ["all at once", 7],
+])("a pipeline requests seven upgrades, %s, with maxUnavailable %i", async ([how, maxUnavailable]) => {
   const { rig } = await startOwn([], { machines, policy: { upgrade: { soak: "10m", within: "20m", maxUnavailable } } });
   const runs = [];
   for (const name of machines) {

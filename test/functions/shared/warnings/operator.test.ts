@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { RefusedError } from "#events";
-import { defineEvent, runFinished, z } from "#functions/mod.ts";
+import { defineEvent, etcdSnapshotRequested, powerOnRequested, runFinished, z } from "#functions/mod.ts";
 import { own, ping, startWith } from "../../monitoring/supervision/site.ts";
 import { startSite } from "../../operator/readiness/site.ts";
 
@@ -20,6 +20,15 @@ test("a run's warning is listed while the run still waits, until it is cleared, 
   expect(await site.problems()).toMatchObject(listed);
   Object.assign(site.runtime.specs.at(-1), { digest: "second" });
   expect(await site.problems()).toEqual([]);
+});
+
+test.for([
+  ["news", powerOnRequested, ["power-on"]],
+  ["normal", powerOnRequested, []],
+  ["normal", etcdSnapshotRequested, ["power-on"]],
+])("an undeclared replacement is news only if it acts on its runbook's event: %#", async ([severity, on, acts]) => {
+  const site = await startWith([inFile(own("power-on", on, async () => undefined, { acts }))]);
+  expect(await site.problems()).toMatchObject([{ kind: "function-warning", severity }]);
 });
 
 test("functions shows results in words, replacements and warnings, and one sentence for each built-in function", async () => {

@@ -1,9 +1,11 @@
 import { expect, test } from "vitest";
 import { menuItems } from "#adapters/chat/port.ts";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
+import { exposition } from "#adapters/http/metrics.ts";
 import { triggerMistake } from "#config/wire/function-triggers.ts";
 import { type Site, startSite } from "../../operator/readiness/site.ts";
 import { startRig } from "../../rig.ts";
+import { operatorOf } from "../../scaling/operator.ts";
 
 const minutes = 60_000;
 const names = ["cp-1", "cp-2", "cp-3", "w-1", "w-2", "w-3"];
@@ -53,6 +55,14 @@ test("after a blackout there is one problem, and two buttons bring everything ba
   });
   expect([kinds, notReady(site)]).toEqual([["normal blackout"], []]);
   expect(site.world.machines().map(({ writes }) => writes.map(({ verb }) => verb))).toEqual(names.map(() => ["power-on"]));
+});
+
+test("the metrics also count a blackout under its causes of 0.6.0", async () => {
+  const operator = operatorOf(await startRig({ machines: names }));
+  const figures = await operator.figures();
+  const fleet = { ...figures.fleet, attention: [{ id: "blackout", kind: "blackout", severity: "urgent" }] };
+  const metrics = (await Array.fromAsync(exposition({ ...figures, fleet }, operator))).join("");
+  for (const cause of ["blackout", "off", "cluster"]) expect(metrics).toContain(`lightsout_attention_causes{cause="${cause}"} 1`);
 });
 
 test("after a cold start with one dead machine, the message ends well once a person has fixed that machine", async () => {
