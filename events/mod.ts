@@ -1,4 +1,5 @@
 export { byHand, manualStep } from "./attention/advice.ts";
+export { orderInstead } from "./attention/command-instead.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
 export { isRestarting } from "./attention/machine-runs.ts";
@@ -7,7 +8,6 @@ export { readSite } from "./attention/read-site.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
 export { byPlace, type Found, groupByPlace, type Place, patienceMs, type SiteRecords } from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";
-export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus/bus.ts";
 export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus/bus.ts";
 export { functionsIn, orderedBy } from "./bus/chain.ts";

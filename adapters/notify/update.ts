@@ -1,7 +1,7 @@
 import { activeSettings, dayMs, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
-import { group, groupingMs, readItems } from "./grouping.ts";
+import { fenceStepOf, group, groupingMs, readItems } from "./grouping.ts";
 import { updateNotice } from "./notice-update.ts";
 import { isWithin, type Matters, type Notification } from "./notification.ts";
 import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
@@ -30,8 +30,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
   async function follow(matter: Notification, runs: readonly RunSummary[], now: number): Promise<(matter: Notification) => Notification> {
     if (runs.length > 0) {
       idleSince.delete(matter.id);
-      const followed = [...new Set([...matter.runs, ...runs.map(({ run }) => run)])];
-      return (stored) => withoutItems({ ...stored, runs: followed }, { state: "working", text: workingText(runs), lines: [] }, now);
+      return (stored) => withoutItems(withRuns(stored, runs), { state: "working", text: workingText(runs), lines: [] }, now);
     }
     if (idleMs(matter) < (matter.recurs ? groupingMs : settleMs)) {
       const lines = matter.recurs ? ["This problem has cleared for now, but it has recurred before."] : [];
@@ -60,9 +59,11 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
       const responses = await readResponses(matter, items, restrictions, context);
       if (items.length > 0) idleSince.delete(matter.id);
+      // A manual fence stays listed until its recovery ends, and the last edit of the message reports that run's result.
+      const fencing = items.some(fenceStepOf) ? runsOf(matter, runs.values()) : [];
       const next =
         items.length > 0
-          ? (stored: Notification) => withItems(stored, items, now, context.policy)
+          ? (stored: Notification) => withItems(withRuns(stored, fencing), items, now, context.policy)
           : await follow(matter, runsOf(matter, runs.values()), now);
       await change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
@@ -72,6 +73,11 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     return [...current.values()];
   };
 }
+
+const withRuns = (matter: Notification, runs: readonly RunSummary[]): Notification => ({
+  ...matter,
+  runs: [...new Set([...matter.runs, ...runs.map(({ run }) => run)])],
+});
 
 /** Whether a matter can be deleted. It stays for some minutes after its end: a message may be on its way, and the problem may return. */
 function isDone({ sent, state, stateSince }: Notification, now: number): boolean {

@@ -91,9 +91,7 @@ export function leaveOffText(machine: string): string {
 }
 
 const ifAttested: Rule = (machine, site) => {
-  const power = site.power.get(machine);
-  // A device that answers overrules an attestation.
-  const counts = site.attested.has(machine) && (!power || power.silent || power.unproven);
+  const counts = site.attested.has(machine) && !runsOf(machine, site).some(isRestarting);
   return counts && isDown(machine, site) ? manualStep("leave-off", leaveOffText(machine), machine) : undefined;
 };
 

@@ -1,5 +1,14 @@
 import { finderOf } from "#adapters/inventory/port.ts";
-import { type AttentionEntry, needsPerson, nextAction, readSite, type SiteRecords, type Suggestion, suggestionsOf, traitsOf } from "#events";
+import {
+  type AttentionEntry,
+  needsPerson,
+  nextAction,
+  readSite,
+  type SiteRecords,
+  type Suggestion,
+  suggestionsOf,
+  traitsOf,
+} from "#events";
 import { describeDiagnosed } from "../repair/controllers/diagnosis/problems.ts";
 import { type MachineFacts, statusOf } from "../shared/fleet/status.ts";
 import type { FleetSources } from "./fleet-view.ts";

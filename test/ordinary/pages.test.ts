@@ -65,6 +65,23 @@ test.for(["w-01", "cp-03"])("%s boots after a long loss of power without another
     box.feed(true);
     await followReturn(rig);
     expect(phones.all).toHaveLength(pages);
+    expect(phones.of(onCall).at(-1)?.text).toBe(`${target} is back in service.`);
+  }),
+);
+
+test.for([
+  ["no BMC", { bmc: undefined }],
+  ["a silent BMC", {}],
+] as const)("a machine with %s that is confirmed off before any request must stay off", ([, targetKeys]) =>
+  withRig({ targetKeys }, async ({ box, clock, type }) => {
+    box.feed(false);
+    await clock.sleep(minutes);
+    await type("lightsout cancel w-01");
+    await type("lightsout attest w-01 off --reason unplugged");
+    await clock.sleep(10 * minutes);
+    const { advice, attention, status } = JSON.parse((await type("lightsout why w-01 --json")).out);
+    expect(advice[0]).toMatchObject({ code: "leave-off", text: expect.stringContaining("attest w-01 withdraw") });
+    expect(JSON.stringify([attention, status])).not.toMatch(/power (it )?on|the power is off/);
   }),
 );
 

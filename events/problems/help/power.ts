@@ -9,7 +9,10 @@ export const powerHelp = {
       step("Test the connection and the login", "lightsout doctor <machine>"),
       step("If the machine has switched outlets, use them to restart the BMC", "lightsout revive <machine>"),
       step("Otherwise check its power and network cables on site"),
-      step("If the message asks you to unplug the machine, do so and confirm it. That frees its pods and volumes", 'lightsout attest <machine> off --reason "it is unplugged"'),
+      step(
+        "If the message asks you to unplug the machine, do so and confirm it. That frees its pods and volumes",
+        'lightsout attest <machine> off --reason "it is unplugged"',
+      ),
       step("After you confirm, leave it unplugged until you are told that you may plug it in"),
     ],
   },

@@ -90,7 +90,8 @@ export async function readFacts(
       entry,
       power,
       asked: isAttested ? "off" : undefined,
-      isAttested: Boolean(isAttested),
+      // The stored reading of a silent BMC says off once the machine is attested.
+      isAttested: Boolean(isAttested) || (attested.has(name) && power?.state === "off"),
       cluster,
       node,
       load: load?.nodes.get(machine.node),

@@ -132,7 +132,10 @@ test("a group advises for its first machine that needs a person", () => {
 test("machines of one rack share a request to check them, but each has its own request to unplug it", () => {
   const [check, unplug] = ["check", "unplug"].map((stage) => ({ ...fence(stage), power: dark }));
   expect(adviceFor({ a: check, b: check })).toEqual(["bmc-lost/rack a: [check-bmc], why a, doctor"]);
-  expect(adviceFor({ a: unplug, b: unplug })).toEqual([expect.stringMatching(/^bmc-lost.rack a: .*attest a/), expect.stringMatching(/^bmc-lost.b: .*attest b/)]);
+  expect(adviceFor({ a: unplug, b: unplug })).toEqual([
+    expect.stringMatching(/^bmc-lost.rack a: .*attest a/),
+    expect.stringMatching(/^bmc-lost.b: .*attest b/),
+  ]);
 });
 
 test.for([

@@ -122,7 +122,7 @@ export interface Symptoms {
   readonly isRecovering?: boolean;
   /** `run` has switched the machine, and continues by itself. */
   readonly isRestarting?: boolean;
-  /** The machine counts as off only because an operator has confirmed that. */
+  /** An operator has confirmed that the machine is off. */
   readonly isAttested?: boolean;
   /** What an operator who controls the machine's power must do next. */
   readonly manualStep?: string | undefined;
