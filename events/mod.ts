@@ -122,7 +122,17 @@ export {
   possibleBoot,
   startTexts,
 } from "./observed/start-signs.ts";
-export { type Action, applyManifest, type Command, commandText, fenceCommand, lightsout, program, type Verb } from "./problems/command.ts";
+export {
+  type Action,
+  applyManifest,
+  type Command,
+  commandText,
+  fenceCommand,
+  isCommand,
+  lightsout,
+  program,
+  type Verb,
+} from "./problems/command.ts";
 export { kindOfEntry, offersCommand } from "./problems/entry.ts";
 export { findProblemHelp, helpLines, type ProblemHelp } from "./problems/help/mod.ts";
 export { type ProblemKind, traitsOf } from "./problems/kinds.ts";

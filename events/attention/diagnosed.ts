@@ -37,7 +37,7 @@ export interface DiagnosedMachine {
   /** It is urgent even if other machines do this one's work. */
   readonly isUrgent: boolean;
   /** The machine responds, so its recovery only waits. */
-  readonly isBeyondRecovery: boolean;
+  readonly isBeyondRecovery?: boolean;
   readonly isHeld: boolean;
   readonly isQuarantined: boolean;
   /** Whether it gets a problem of its own if no other covers it. */
@@ -123,7 +123,8 @@ function withCauses(problem: Problem, causes: readonly Group[], only: DiagnosedM
   });
   const logged = only?.evidence.slice(1).filter(({ source }) => source === "bmc") ?? [];
   const why = [...lines, ...(problem.why === undefined ? [] : [problem.why]), ...logged.slice(-2).map(({ text }) => text)].join(" · ");
-  const what = only && causes.length > 0 && problem.kind === "lost" ? `${problem.what}: ${only.summary}` : problem.what;
+  const takesSummary = problem.kind === "lost" && problem.manual?.code !== "plug-in";
+  const what = only && causes.length > 0 && takesSummary ? `${problem.what}: ${only.summary}` : problem.what;
   return { ...problem, what, ...(why !== "" && { why }) };
 }
 

@@ -155,7 +155,10 @@ const ifLost: Rule = (machine, site) => {
     const hands = `Check ${machine}, which has no BMC or outlet. If it stays down, a recovery guides you through freeing its pods`;
     return manualStep("check-machine", hands, machine, recover);
   }
-  if (!last || last.status === "denied") return { commands: [recover, lightsout("why", machine)] };
+  if (!last || last.status === "denied") {
+    if (!site.paused?.has(machine)) return { commands: [recover, lightsout("why", machine)] };
+    return byHand(`Check that the switch and the network link of ${machine} work before you override the pause`, machine, recover);
+  }
   if (last.status === "refused") return byHand(`Fix the condition that blocked the recovery of ${machine}`, machine, recover);
   return manualStep("check-machine", lookAt(machine), machine, recover);
 };

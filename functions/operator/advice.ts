@@ -44,7 +44,7 @@ export async function readAdvice(
       const own = nextAction(name, { ...site, diagnoses });
       // The shared cause of a mass failure must be ruled out before a command restarts one of its machines.
       const shared = entries.find(({ kind }) => kind === "storm")?.advice?.find((one) => one.is === "manual" && one.machine === undefined);
-      advice.set(name, suggestionsOf(shared && needsPerson(own) ? { hands: shared.text, ...own } : own));
+      advice.set(name, suggestionsOf(shared && needsPerson(own) && !own.manual && !site.freeze ? { ...own, hands: shared.text } : own));
     }
   }
   return advice;

@@ -102,6 +102,7 @@ test("a mass failure advises for the machine that is not booting, and names it d
     expect([serves(box), second.did.on]).toEqual([true, 0]);
     expect(await problemsOf(rig, "w-02")).toMatchObject([{ kind: "storm", severity: "urgent", machines: ["w-02"] }]);
     expect(newest(rig)?.text).toMatch(/^w-02 is still down/);
-    await type(newest(rig).advice[0].text);
+    expect(newest(rig)?.advice).toMatchObject([{ is: "manual" }, { readOnly: true }, { text: "lightsout recover w-02" }]);
+    await type("lightsout recover w-02");
     await followReturn({ ...rig, box: second });
   }));

@@ -1,5 +1,6 @@
 import {
   bucketCopy,
+  isCommand,
   lightsout,
   listed,
   needsPerson,
@@ -34,16 +35,17 @@ export async function stormProblem(
   const records = { ...site, paused: new Set(machines) };
   const first = machines.find((name) => needsPerson(nextAction(name, records)));
   const advice = nextActionOfGroup(machines, records);
-  // The shared cause comes before manual work on one machine, and before the commands that must follow such work.
-  const next = advice.hands === undefined ? advice.commands.slice(0, 1) : [lightsout("why", first)];
-  const hold = first === undefined ? [] : [lightsout("hold", first, "--reason", "out of service")];
+  // The check of the shared cause replaces this machine's manual step, so a command that must follow other work is left out.
+  const mayRecover = first !== undefined && !advice.manual && advice.commands.some((command) => isCommand(command, "recover", first));
+  const forFirst =
+    first === undefined ? [] : [lightsout(mayRecover ? "recover" : "why", first), lightsout("hold", first, "--reason", "out of service")];
   const storm = {
     kind: "storm",
     subject: group,
     severity: "urgent",
     machines,
     ...(shared.length > 0 && { why: shared.join("; ") }),
-    commands: [lightsout("recover"), ...next, ...hold],
+    commands: [lightsout("recover"), ...forFirst],
   } as const;
   if (calm !== undefined) {
     const until = new Date(Date.parse(calm) + limits.cooldownMs).toISOString();
