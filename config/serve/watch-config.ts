@@ -60,7 +60,8 @@ export function watchConfig(
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} was reloaded${changes.length === 0 ? ", with no changes" : `: it ${changes.join("; ")}`}`);
       register();
-      const ofFunctions = loadWarnings(serving.lightsout.worker?.runtime.specs ?? []);
+      const specs = serving.lightsout.worker?.runtime.specs ?? [];
+      const ofFunctions = [...loadWarnings(specs), ...new Set(specs.flatMap((spec) => spec.whyUnavailable?.() ?? []))];
       const warnings = [...warningsOf(loaded), ...ofFunctions, ...apiChanges(before, serving.lightsout)];
       for (const warning of warnings) log.note("warn", warning);
       return { changes, warnings, sharedStore: config.store.kind === "nats" };

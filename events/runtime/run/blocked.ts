@@ -4,7 +4,7 @@ import { RefusedError } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 import { pauseOf, retryStore } from "./waits.ts";
 
-/** The step that the runtime records for a run that waited while its function was paused or unavailable. */
+/** The step that the runtime records for a run that waited while its function was paused. */
 export const resumedStep = "wait until the function is resumed";
 const recheckMs = 15_000;
 
@@ -36,11 +36,12 @@ export async function untilUnblocked(context: RunContext): Promise<void> {
 export async function untilAvailable(context: RunContext): Promise<void> {
   const { control, journal, runtime, spec } = context;
   const since = runtime.clock.now();
+  const step = "wait for the function's process";
   let reason = spec.whyUnavailable?.();
-  if (reason !== undefined) await journal.append({ is: "waiting", step: resumedStep, reason, untimed: true });
+  if (reason !== undefined) await journal.append({ is: "waiting", step, reason, untimed: true });
   for (; reason !== undefined; reason = spec.whyUnavailable?.()) {
     const waitMs = pauseOf(context, since, recheckMs);
-    context.show({ status: "waiting", step: resumedStep, reason, nextWake: runtime.clock.now() + waitMs });
+    context.show({ status: "waiting", step, reason, nextWake: runtime.clock.now() + waitMs });
     await control.wait(waitMs);
     control.boundary();
   }

@@ -222,6 +222,7 @@ describe("hooks", () => {
     await run("demo", "--alert", "NicFlapping=nic-stuck", "--alert", "NodeDown=node-lost");
     expect((await run("demo", "--alert", "nic-stuck")).exit).toBe(2);
     for (const flag of ["--once", "--json"]) expect((await run("demo", "--stay", flag)).exit).toBe(2);
+    for (const other of ["--once", "--json", "gpu"]) expect((await run("demo", other, "--nats")).exit).toBe(2);
     expect(given).toEqual([
       { json: true, once: true, store: "nats://x" },
       { json: false, once: false },
