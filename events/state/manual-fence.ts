@@ -28,7 +28,7 @@ export const manualFenceOf = (incident?: { readonly state: string; readonly manu
 export const confirmOffCommand = (machine: string): Action => lightsout("attest", machine, "off", "--reason", "it is unplugged");
 
 /** The parts of a message about a manual fence. */
-export interface ManualFenceText {
+interface ManualFenceText {
   readonly what: string;
   readonly why: string;
   /** The manual step. */

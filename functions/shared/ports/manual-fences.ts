@@ -1,7 +1,7 @@
 import type { Incident } from "#events";
 
 /** What a recovery stores in its machine's incident while it depends on an operator. */
-export type ManualFenceState = Pick<Incident, "fenceRequest" | "manualFence">;
+type ManualFenceState = Pick<Incident, "fenceRequest" | "manualFence">;
 
 /** The records of recoveries that cannot cut the power, and ask an operator to unplug the machine. */
 export interface ManualFences {
