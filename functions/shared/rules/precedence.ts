@@ -284,8 +284,8 @@ function yieldsToBattery(holder: Rival): boolean {
 
 const followsUps = (run: Rival): boolean => run.function === "battery-off" && !isEmitted(run);
 
-/** The last journal entry that shows what the run is doing. Guard verdicts and takeovers by another Lightsout instance are skipped. */
-const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+/** The last journal entry that shows what the run is doing. Guard verdicts and handovers to another Lightsout instance are skipped. */
+const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "released" && is !== "judged");
 
 /** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
 function waitsForQuiet(entries: readonly Entry[]): boolean {

@@ -35,6 +35,11 @@ test("a recovery takes a machine from an upgrade that waits, but not from one th
   expect(precedence(run("node-lost", [], loss), run("upgrade", [restarted, waiting("a new boot id")]))).toBe(false);
 });
 
+test("a waiting run still yields to a recovery after a reload has handed it over", () => {
+  const handover = [{ is: "released" }, { is: "fenced" }] as unknown as Entry[];
+  expect(precedence(run("node-lost", [], loss), run("upgrade", [waiting("soak"), ...handover]))).toBe(true);
+});
+
 const order = (name: string, position: number, data: object = {}, entries: readonly Entry[] = []) =>
   run(name, [{ is: "started", position } as unknown as Entry, ...entries], { lsactor: "alice", data: { machine: "worker-1", ...data } });
 
