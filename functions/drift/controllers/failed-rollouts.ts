@@ -43,6 +43,7 @@ export function findFailedRollouts(runtime: Pick<RuntimeContext, "clock" | "stor
         what: `The ${names.get(run.event.type)} of ${run.key === "cluster" ? "the cluster" : `pool ${run.key}`} failed and has stopped`,
         why: endingText(outcome),
         machines: [],
+        hands: "Fix the cause of the failure, then repeat the command that started the run",
         commands: [lightsout("show", run.run)],
         since: run.updatedAt,
       };

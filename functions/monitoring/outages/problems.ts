@@ -44,6 +44,7 @@ function sharedProblem(pattern: Pattern): Problem {
     machines,
     what: summaryOf(pattern),
     why: why + also,
+    hands: "Compare the outages in the report, and fix their common cause",
     commands: [lightsout("report"), lightsout("why", outages.at(-1)?.machine)],
   };
 }
@@ -72,5 +73,6 @@ export function problemsOfPatterns(patterns: readonly Pattern[], now: number): P
   const machines = offenders.map(({ subject }) => subject);
   const what = `${machines.length} machines had repeated unplanned outages in ${patternDays} days`;
   const why = `${listed(machines)} are woken last and are never canaries`;
-  return [...shared, { kind: "repeat-offender", severity: "normal", machines, what, why, commands: [lightsout("report")] }];
+  const hands = "Find the causes in the report, and fix them";
+  return [...shared, { kind: "repeat-offender", severity: "normal", machines, what, why, hands, commands: [lightsout("report")] }];
 }

@@ -44,9 +44,8 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     const minimum = scale.minAt(now);
     if (awake >= minimum || !members.some(({ state }) => state === "asleep")) return [];
     const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleeping machines are not being woken`;
-    return [
-      { kind: "minimum", subject: name, severity: "normal", what, machines: [], commands: [lightsout("capacity")], afterMs: patienceMs },
-    ];
+    const advice = { hands: "Find out what blocks the wakes, and fix that", commands: [lightsout("capacity")] };
+    return [{ kind: "minimum", subject: name, severity: "normal", what, machines: [], ...advice, afterMs: patienceMs }];
   });
   const all = [...members.values()];
   const placeOf = (name: string) => members.get(name)?.machine;

@@ -55,7 +55,8 @@ async function atLimit({ clock, picture }: RuntimeContext, { inventory }: Ports)
     ...group,
     severity: "normal",
     what: `${who} excluded from early eviction after ${maxPerDay} evictions in 24 hours`,
-    why: "A link that flaps would move pods again and again. Check the cable and the switch port. Recoveries are not affected",
+    why: "A link that flaps would move pods again and again. Recoveries are not affected",
+    hands: "Check the cable and the switch port",
     commands: [lightsout("why", first.machine)],
   }));
 }
