@@ -126,7 +126,10 @@ export function showPlan(
   return goes ? "ok" : "failed";
 }
 
-function planLines({ fails, function: name, machine, needless, rollout, steps, stops, ways = [] }: Plan, all: boolean): Line[] {
+function planLines(
+  { fails, function: name, machine, needless, rollout, steps, stops, warnings = [], ways = [] }: Plan,
+  all: boolean,
+): Line[] {
   const about = machine === undefined ? "" : `${machine}: `;
   const head = `${about}${name}`;
   if (needless !== undefined && stops === undefined) {
@@ -148,6 +151,7 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
       ...stepLines(step, index, all),
       ...(all ? guardLines(step.verdicts ?? [], true) : []).map((line) => `       ${line}`),
     ]),
+    ...warnings.map((warning) => `  ${paint("yellow", "Warning:")} ${warning}`),
     ...ways.map((way) => `  Power method ${way.name}: ${wayText(way)}`),
     ...(stops === undefined ? [paint("green", `  ${verdicts.length === 0 ? "" : "No guard blocks. "}It would complete.`)] : []),
   ];

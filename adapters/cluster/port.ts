@@ -316,6 +316,10 @@ export interface OwnedPod extends PodView, PodIdentity {
   readonly hasStorage: boolean;
   /** `replicas`: a ReplicaSet of its own, or of a Deployment with rolling updates. `recreate`: a Deployment with that strategy. */
   readonly controller: "replicas" | "recreate" | "unreadable" | "other";
+  /** A setting that forbids an early replacement: a toleration above five minutes, a fixed IP or MAC address, or `maxSurge: 0`. */
+  readonly staysFor?: "toleration" | "fixed-address" | "no-surge";
+  /** Its replacement could run only on the same Node, which it names. */
+  readonly hasOneNode?: true;
 }
 
 /** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */

@@ -65,7 +65,8 @@ function planLines(plans: readonly PlannedRun[]): string[] {
   const stops = plans.flatMap(({ fails, stops }) => (objections.length > 0 ? fails : stops) ?? []);
   const obstacles = [...new Set(objections), ...stops.map((why) => `It would stop: ${why}`)];
   const steps = acts.map(({ step, title = step }, index) => `${index + 1}. ${title}`);
-  return [...(obstacles.length > 0 ? obstacles : ["No guard blocks."]), ...steps];
+  const warnings = plans.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}`));
+  return [...warnings, ...(obstacles.length > 0 ? obstacles : ["No guard blocks."]), ...steps];
 }
 
 const objectionTexts = {

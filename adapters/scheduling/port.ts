@@ -6,6 +6,8 @@ export interface Scheduling {
   watch(onChange: () => void): Promise<Stop>;
   /** What the watch knows. `undefined` before it has read everything, and while the API does not answer. The same object until it changes. */
   seen(): Load | undefined;
+  /** Lists Nodes, pods and bound volumes once, without DRA devices. It needs none of the permissions for scaling. */
+  list?(signal?: AbortSignal): Promise<Load>;
   /** Reads one pod, `namespace/name`, from the API. Returns a sentence if it does not wait for a Node, and `undefined` if it does not exist. */
   pod(name: string, signal?: AbortSignal): Promise<PendingPod | string | undefined>;
   /**
@@ -122,6 +124,8 @@ export interface BoundPod extends Pod {
   readonly unmovable?: string;
   /** Fencing its Node creates no new pod: it has no controller, tolerates the taint, or was replaced already. */
   readonly noSuccessor?: true;
+  /** Absent if it is 0. */
+  readonly priority?: number;
 }
 
 /** What a pod demands of a Node. */

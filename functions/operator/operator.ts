@@ -52,6 +52,7 @@ import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { type JudgedRow, listMachines, type MachineListOptions } from "./machines.ts";
 import { withDrainedPods } from "./planned-drain.ts";
+import { machinesToRecover, withSuspects } from "./planned-recovery.ts";
 import { readSiteStatus } from "./readiness/status.ts";
 import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";
@@ -199,6 +200,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const withDetails = async (plan: PlannedRun): Promise<PlannedRun> => {
       const rollout = rollouts.planned(plan);
       if (rollout) return { ...plan, rollout };
+      const recovered = machinesToRecover(builtinTypeOf(definition), data);
+      if (recovered.length > 0) return withSuspects(plan, recovered, sources);
       return ports.inventory.has(key) && !specOf(plan)?.own ? withDrainedPods(plan, key, ports, runtime.clock) : plan;
     };
     const plans = await Promise.all((await planEvent(runtime, incoming)).map(withDetails));

@@ -24,10 +24,10 @@ export default defineRunbook(
     const whyNot = await confirmSilence(silence, step, ports);
     if (whyNot !== null) return step.endsAs("needless", whyNot);
 
-    const { stateless, kept } = await findStatelessPods(silence, step, ports);
+    const { stateless, kept, workloads = [] } = await findStatelessPods(silence, step, ports);
     if (stateless.length === 0) return step.endsAs("needless", kept);
 
-    const whyStopped = await cordonSilent(silence, step, ports);
+    const whyStopped = await cordonSilent(silence, workloads, step, ports);
     if (whyStopped !== null) return step.endsAs("needless", whyStopped);
 
     const eviction = await evictPods(silence, stateless, step, ports);

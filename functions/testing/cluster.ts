@@ -42,13 +42,13 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
   const all = () => machines.filter((machine) => machine.node.exists).map(viewNow);
 
-  const { removeEvicted, ...owners } = createFakeOwners(api, of, podView);
+  const { updateEvicted, ...owners } = createFakeOwners(options, of, podView);
   const watchers = new Set<(picture: Picture) => void>();
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
   /** Reads the state once for all watchers, and notifies them if it has changed. */
   const look = () => {
     const { reachable } = api;
-    removeEvicted();
+    updateEvicted();
     const nodes = reachable ? all() : shown.nodes;
     const next: Picture = { reachable, nodes, changed: nodes };
     // Leases change most often and are quick to compare, so they come first.
@@ -108,7 +108,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     async pods(name) {
       const machine = of(name, "read pods");
       machine.power();
-      removeEvicted();
+      updateEvicted();
       return machine.pods.map((pod) => ({
         ...podView(pod),
         ...(isEvictedByTaint(machine, pod) && { deleting: true }),

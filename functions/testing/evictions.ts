@@ -1,11 +1,13 @@
 import { type Cluster, hasEvictionCordon, type OwnedPod, type PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Clock } from "#events";
+import { fatesOf, reasonsOf } from "../recovery/rules/fates.ts";
 import type { MachineRestrictions } from "../shared/fleet/restrictions.ts";
 import type { Evictions } from "../shared/ports/evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 
-type FakeOwners = Pick<Cluster, "evict" | "missingForOwners" | "podsWithOwners"> & { removeEvicted(): void };
+type FakeOwners = Pick<Cluster, "evict" | "missingForOwners" | "podsWithOwners"> & { updateEvicted(): void };
 
 const uidOf = ({ name, namespace = "default" }: FakePod): string => `uid-${namespace}-${name}`;
 
@@ -14,9 +16,20 @@ function controllerOf({ controller, owner = "" }: FakePod, api: FakeApi): OwnedP
   return api.hidesOwners ? "unreadable" : (controller ?? "replicas");
 }
 
+/** 40 s until the Node is Unknown, and the default toleration. */
+const toleratedMs = 340_000;
+
+/** Kubernetes' own eviction from an unreachable Node, which ignores disruption budgets. Returns whether the toleration has ended. */
+export function evictUnreachable(machine: FakeMachine, now: number): boolean {
+  if (now - machine.lastReport() <= toleratedMs) return false;
+  const stays = (pod: FakePod) => pod.evicted || pod.daemonSet || pod.mirror || pod.staysFor === "toleration";
+  machine.pods = machine.pods.map((pod) => (stays(pod) ? pod : { ...pod, evicted: true }));
+  return true;
+}
+
 /** The owners and evictions of the fake cluster. A ReplicaSet replaces a pod as soon as it is marked for deletion. */
 export function createFakeOwners(
-  api: FakeApi,
+  { api, clock, machines }: { readonly api: FakeApi; readonly clock: Clock; readonly machines: readonly FakeMachine[] },
   of: (machine: string, operation: string) => FakeMachine,
   viewOf: (pod: FakePod) => PodView,
 ): FakeOwners {
@@ -28,6 +41,8 @@ export function createFakeOwners(
         uid: uidOf(pod),
         hasStorage: Boolean(pod.hasClaims || pod.hostPath || pod.volumes?.length || pod.irreplaceable === "local-volume"),
         controller: controllerOf(pod, api),
+        ...(pod.staysFor && { staysFor: pod.staysFor }),
+        ...(pod.risk === "pinned" && { hasOneNode: true }),
       })),
     missingForOwners: async () => (api.hidesOwners ? ["get replicasets.apps", "get deployments.apps"] : []),
     async evict(name, { uid }) {
@@ -39,7 +54,10 @@ export function createFakeOwners(
       withEvicted.add(machine);
       return undefined;
     },
-    removeEvicted() {
+    updateEvicted() {
+      if (api.evictsUnreachable && api.reachable) {
+        for (const machine of machines) if (evictUnreachable(machine, clock.mono())) withEvicted.add(machine);
+      }
       for (const machine of withEvicted) {
         if (!machine.reports()) continue;
         machine.pods = machine.pods.filter(({ evicted }) => !evicted);
@@ -62,6 +80,8 @@ export function createFakeEvictions(
       if (evictAfter === undefined) return "it has no evictAfter";
       return trust === "auto" ? await restrictions.whyLeftAlone(machine) : `its trust is ${trust}`;
     },
+    whyPodsStay: async (machine, pods) =>
+      reasonsOf(fatesOf({ nodes: [inventory.machine(machine).node], evictsEarly: true, canFence: true }, pods)),
     note: async (machine, lease) => void leases.set(machine, lease),
     async whyCordonStays(machine, node) {
       if (!node || !hasEvictionCordon(node, inventory.site)) return "it has no cordon of an early eviction";

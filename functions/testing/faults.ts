@@ -32,6 +32,8 @@ export interface FakeApi extends OldFakeApi {
   isBusy?: boolean;
   /** A Node that is Unknown has `readySince`, as in a real cluster. Default false. */
   datesUnknownNodes?: boolean;
+  /** Pods are evicted when their Node has been Unknown for five minutes, as in a real cluster. Default false. */
+  evictsUnreachable?: boolean;
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];
@@ -222,6 +224,8 @@ export interface FakePod {
   readonly terminating?: boolean;
   /** What is special about the pod's Deployment or ReplicaSet: it has the strategy Recreate, or cannot be read. */
   readonly controller?: "recreate" | "unreadable";
+  /** A setting that forbids an early eviction. With `toleration`, the pod tolerates an unreachable Node forever. */
+  readonly staysFor?: "toleration" | "fixed-address" | "no-surge";
   /**
    * The pod was evicted. It stays marked for deletion until its kubelet confirms the deletion, or its Node gets the out-of-service taint.
    */

@@ -117,6 +117,10 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       };
     },
     seen: () => (watchers.size > 0 && api.reachable ? shown : undefined),
+    async list() {
+      reach(options, machines[0]?.name ?? "", "read room");
+      return read();
+    },
     async pod(name) {
       of(machines[0]?.name ?? "", "read pod");
       look();

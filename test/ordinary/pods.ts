@@ -1,11 +1,10 @@
 // What Kubernetes does for one pod of a Deployment, and for one pod of a StatefulSet with a volume.
+import { evictUnreachable } from "#functions/testing/evictions.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { type OrdinaryRig, serves } from "./rig.ts";
 
 const web = { name: "web", owner: "Deployment/web" };
 const database = { name: "db-0", owner: "StatefulSet/db", hasClaims: true, volumes: ["pvc-1"] };
-/** 40 s until the Node is Unknown, and the default toleration. */
-const toleratedMs = 340_000;
 
 export interface Pods {
   /** Lets the controllers, the scheduler and the kubelets work once. */
@@ -26,10 +25,6 @@ export function startPods({ box, clock, world }: OrdinaryRig): Pods {
   const copies = new Map<FakeMachine, string>();
   const hostOf = (pod: typeof web) => machines.find((machine) => has(machine, pod) && machine.isReady());
 
-  const evict = (machine: FakeMachine) => {
-    if (clock.mono() - machine.lastReport() <= toleratedMs) return;
-    machine.pods = machine.pods.map((pod) => (pod.evicted ? pod : { ...pod, evicted: true }));
-  };
   /** A container ends only with its kernel, or when its kubelet learns that the pod is gone. */
   const stopContainers = (machine: FakeMachine) => {
     if (machine.reports()) machine.pods = machine.pods.filter(({ evicted }) => !evicted && machine.node.taintedAt === undefined);
@@ -50,7 +45,7 @@ export function startPods({ box, clock, world }: OrdinaryRig): Pods {
     copies.set(host, host.kernel());
   };
   const reconcile = () => {
-    machines.forEach(evict);
+    for (const machine of machines) evictUnreachable(machine, clock.mono());
     machines.forEach(stopContainers);
     replace();
     attachVolume();

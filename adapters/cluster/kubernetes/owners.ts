@@ -5,6 +5,7 @@ import { refusal } from "./failures.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { describePermission, permissions, review } from "./permissions.ts";
+import { hasOneNode, staysFor } from "./pod-settings.ts";
 import { listPods, podRead, podView } from "./pods.ts";
 
 /** The kinds of volumes whose content comes from the API or an image, or ends with the pod. Any other kind may have one writer only. */
@@ -19,6 +20,12 @@ const controllerOf = (object: unknown): unknown =>
 /** Other API groups have kinds with the same names. */
 const refersTo = (kind: string, reference: unknown): boolean =>
   field(reference, "kind") === kind && field(reference, "apiVersion") === "apps/v1";
+
+interface Owners {
+  readonly controller: OwnedPod["controller"];
+  readonly replicaSet?: unknown;
+  readonly deployment?: unknown;
+}
 
 /** Implements `Cluster.podsWithOwners`. Each ReplicaSet is read once. */
 export async function readOwnedPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<OwnedPod[]> {
@@ -35,28 +42,36 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
     return isCurrent ? owner : undefined;
   };
 
-  const classify = async (namespace: string, reference: unknown): Promise<OwnedPod["controller"]> => {
-    if (!refersTo("ReplicaSet", reference)) return "other";
+  const classify = async (namespace: string, reference: unknown): Promise<Owners> => {
+    if (!refersTo("ReplicaSet", reference)) return { controller: "other" };
     const replicaSet = await readOwner("replicasets", namespace, reference);
-    if (replicaSet === undefined) return "unreadable";
+    if (replicaSet === undefined) return { controller: "unreadable" };
     const above = controllerOf(replicaSet);
-    if (above === undefined) return "replicas";
-    if (!refersTo("Deployment", above)) return "other";
+    if (above === undefined) return { controller: "replicas", replicaSet };
+    if (!refersTo("Deployment", above)) return { controller: "other", replicaSet };
     const deployment = await readOwner("deployments", namespace, above);
-    if (deployment === undefined) return "unreadable";
-    return field(deployment, "spec", "strategy", "type") === "Recreate" ? "recreate" : "replicas";
+    if (deployment === undefined) return { controller: "unreadable", replicaSet };
+    return { controller: field(deployment, "spec", "strategy", "type") === "Recreate" ? "recreate" : "replicas", replicaSet, deployment };
   };
 
-  const known = new Map<unknown, OwnedPod["controller"]>();
+  const known = new Map<unknown, Owners>();
   const pods: OwnedPod[] = [];
   for (const pod of await listPods(access, machine, signal)) {
     const read = podRead(pod, new Set());
     if (!read) continue;
     const reference = controllerOf(pod);
     const key = `${read.namespace}/${read.owner}/${textAt(reference, "uid")}`;
-    const controller = known.get(key) ?? (await classify(read.namespace, reference));
-    known.set(key, controller);
-    pods.push({ ...podView(read), uid: read.uid, hasStorage: hasStorage(pod), controller });
+    const owners = known.get(key) ?? (await classify(read.namespace, reference));
+    known.set(key, owners);
+    const setting = staysFor(pod, owners.deployment);
+    pods.push({
+      ...podView(read),
+      uid: read.uid,
+      hasStorage: hasStorage(pod),
+      controller: owners.controller,
+      ...(setting && { staysFor: setting }),
+      ...(hasOneNode(pod, owners.replicaSet) && { hasOneNode: true }),
+    });
   }
   return pods;
 }

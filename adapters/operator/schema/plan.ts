@@ -25,6 +25,7 @@ export const plannedRun = named(
       ways: z.array(way).exactOptional().describe("set if the function changes the power of one machine"),
       // Set if the function is a rollout.
       rollout: rolloutTable.exactOptional(),
+      warnings: z.array(z.string()).exactOptional().describe("risks that do not stop the run, each with what to do first"),
       stops: text.describe("where the run would stop, and why; absent if it would complete"),
       fails: text.describe("the part of `stops` that does not come from a guard"),
       needless: text.describe("why the run would have nothing to do"),

@@ -1,3 +1,4 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
   isCommand,
@@ -12,8 +13,11 @@ import {
   type SiteRecords,
   type Storm,
 } from "#events";
+import { stableWorkload } from "../../monitoring/outages/rules/patterns.ts";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../../shared/rules/storms.ts";
+import { stopAdvice, suspectText } from "../rules/suspects.ts";
+import { readSuspects } from "./suspect-workloads.ts";
 
 /**
  * Describes a mass failure, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network.
@@ -23,7 +27,7 @@ export async function stormProblem(
   outage: Outage,
   limits: StormLimits,
   site: SiteRecords,
-  { picture }: Pick<RuntimeContext, "picture">,
+  sources: { readonly cluster: Pick<Cluster, "pods">; readonly runtime: Pick<RuntimeContext, "clock" | "picture"> },
 ): Promise<Problem> {
   const within = ({ domains }: Outage["lost"][number]): boolean => group === fleet || domains.includes(group);
   // The cooldown pauses the recovery of every machine in the group, whenever that machine failed.
@@ -47,19 +51,30 @@ export async function stormProblem(
     ...(shared.length > 0 && { why: shared.join("; ") }),
     commands: [lightsout("recover"), ...forFirst],
   } as const;
+  const [suspect, ...others] = await readSuspects(machines, (name) => outage.failedAt?.get(name), sources);
   if (calm !== undefined) {
     const until = new Date(Date.parse(calm) + limits.cooldownMs).toISOString();
     const pause = `Too many machines in ${group} stopped responding at once. Recovery is paused until ${until}`;
     if (machines.length === 0) return { ...storm, severity: "normal", what: pause };
     const what = `${listed(machines)} ${plural(machines.length, "is", "are")} still down. ${pause}`;
-    return { ...storm, ...advice, severity: first === undefined ? "normal" : "urgent", what };
+    const why = suspect && `${suspectText(suspect)}. ${stopAdvice(suspect.workload)}`;
+    return { ...storm, ...advice, ...(why && { why }), severity: first === undefined ? "normal" : "urgent", what };
   }
 
   const count = `${lost.length} of ${outage.meant.filter(within).length} machines in ${group}`;
-  const seen = await bucketCopy(picture, "seen");
+  const seen = await bucketCopy(sources.runtime.picture, "seen");
   const talosOf = (machine: string): string | undefined => healthRecord.in(seen, machine)?.os?.talos;
   const examined = machines.filter((machine) => talosOf(machine) !== undefined);
   const answering = examined.filter((machine) => talosOf(machine) === "ours");
+  if (suspect && 2 * answering.length <= examined.length) {
+    const companions = others.length > 0 ? [`${listed(others.map(({ workload }) => stableWorkload(workload)))} moved with it`] : [];
+    return {
+      ...storm,
+      what: `${suspectText(suspect)}. Recovery is paused`,
+      why: [`${count} stopped responding, so also check their switches and power`, ...companions, ...shared].join("; "),
+      hands: stopAdvice(suspect.workload),
+    };
+  }
   if (2 * answering.length <= examined.length) {
     // The first notification may go out before any machine was examined.
     const ifAlive = examined.length === 0 ? ". If the machines are reachable, check their kubelets and the kubelet certificates" : "";

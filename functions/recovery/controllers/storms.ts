@@ -14,7 +14,7 @@ const apartMs = 10_000;
  * may do this at the same time. While the cluster's API does not answer, nothing changes.
  */
 export function stormsController(options: {
-  cluster: Pick<Cluster, "watch">;
+  cluster: Pick<Cluster, "pods" | "watch">;
   runtime: RuntimeContext;
   inventory: Inventory;
   limits: StormLimits;
@@ -47,7 +47,7 @@ export function stormsController(options: {
     for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
     if (reported.length > 0) {
       const site = await readSite(runtime, finderOf(inventory), [], nodes);
-      for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, site, runtime)));
+      for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, site, options)));
     }
     mayHoldStorms = (await storms.change(next)).length > 0;
   };

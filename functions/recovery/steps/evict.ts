@@ -1,8 +1,8 @@
-import { earlyEviction, type PodIdentity } from "#adapters/cluster/port.ts";
+import { earlyEviction, type PodIdentity, workloadsOn } from "#adapters/cluster/port.ts";
 import { listed, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { whyNotSilent } from "../probes/signs-of-life.ts";
-import { isWorkload, whyPodStays } from "../rules/eviction/pods.ts";
+import { isWorkload, podName } from "../rules/fates.ts";
 
 /** A machine that has not renewed its lease since `lease`. */
 interface Silence {
@@ -18,8 +18,7 @@ interface Eviction {
   readonly refused: readonly Refused[];
 }
 
-const nameOf = ({ name, namespace }: PodIdentity): string => `${namespace}/${name}`;
-const withReason = (pod: Refused): string => `${nameOf(pod)} (${pod.why})`;
+const withReason = (pod: Refused): string => `${podName(pod)} (${pod.why})`;
 
 /**
  * Returns why the eviction must stop, if it must. Every step that cordons or evicts calls this first, because a run may be resumed much
@@ -37,30 +36,31 @@ export const confirmSilence = (silence: Silence, step: Step, ports: Ports): Prom
     async (signal) => (await whyNotSilent(silence.machine, ports, signal)) ?? (await whyStop(silence, ports, signal)) ?? null,
   );
 
-/** Returns the pods that can be evicted without fencing the machine, and a text about the pods that stay. */
+/** Returns the pods that can run elsewhere without a fence, their workloads, and a text about the pods that stay. */
 export const findStatelessPods = (
   { machine }: Silence,
   step: Step,
-  { cluster }: Ports,
-): Promise<{ readonly stateless: readonly PodIdentity[]; readonly kept: string }> =>
+  { cluster, evictions }: Ports,
+): Promise<{ readonly stateless: readonly PodIdentity[]; readonly workloads?: readonly string[]; readonly kept: string }> =>
   step.read("find its stateless pods", async (signal) => {
-    const pods = (await cluster.podsWithOwners(machine, signal))
-      .filter(isWorkload)
-      .map((pod) => ({ pod: { name: pod.name, namespace: pod.namespace, uid: pod.uid }, why: whyPodStays(pod) }));
-    const kept = pods.flatMap(({ pod, why }) => (why === undefined ? [] : withReason({ ...pod, why })));
+    const pods = (await cluster.podsWithOwners(machine, signal)).filter(isWorkload);
+    const reasons = await evictions.whyPodsStay(machine, pods);
+    const moving = pods.filter((pod) => !reasons.has(podName(pod)));
+    const kept = [...reasons].map(([name, why]) => `${name} (${why})`);
     return {
-      stateless: pods.flatMap(({ pod, why }) => (why === undefined ? pod : [])),
+      stateless: moving.map(({ name, namespace, uid }) => ({ name, namespace, uid })),
+      workloads: workloadsOn(moving).workloads,
       kept: kept.length > 0 ? `left in place: ${listed(kept)}` : "no workload is left on it",
     };
   });
 
 /** Cordons the machine, unless a recovery has already. Returns why the eviction must stop, or `null`. */
-export const cordonSilent = (silence: Silence, step: Step, ports: Ports): Promise<string | null> =>
+export const cordonSilent = (silence: Silence, workloads: readonly string[], step: Step, ports: Ports): Promise<string | null> =>
   step.run("cordon", async (signal) => {
     const why = await whyStop(silence, ports, signal);
     if (why !== undefined) return why;
     // Record the eviction before the cordon. The recorded lease is what distinguishes a stale Ready condition from a machine that is back.
-    await ports.evictions.note(silence.machine, silence.lease);
+    await ports.evictions.note(silence.machine, silence.lease, workloads);
     await ports.cluster.cordon(silence.machine, earlyEviction, signal);
     return null;
   });
@@ -94,7 +94,7 @@ export async function evictPods(silence: Silence, pods: readonly PodIdentity[], 
     ({ refused } = last ?? (await step.read("note the refused evictions", () => ({ refused: left }))));
   }
   const stayed = new Set(refused.map(({ uid }) => uid));
-  return { evicted: pods.filter(({ uid }) => !stayed.has(uid)).map(nameOf), refused };
+  return { evicted: pods.filter(({ uid }) => !stayed.has(uid)).map(podName), refused };
 }
 
 /** Says what was evicted and what stays, in the run's result and in an Event on the Node. */

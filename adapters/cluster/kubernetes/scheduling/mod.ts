@@ -41,6 +41,7 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
     },
     seen: () => watch?.seen(),
     pod: async (name, signal) => (await import("./read-once.ts")).readPod(access.client, name, signal),
+    list: async (signal) => (await import("./read-once.ts")).listLoad(access.client, signal),
     selects,
     tellPod: (...given) => reportOnPod(access, options.clock, ...given),
     setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),

@@ -49,6 +49,7 @@ export function podFacts(object: unknown): PodFacts | string {
     pod: {
       ...pod,
       ...(unmovable && { unmovable }),
+      ...(node !== "" && typeof priority === "number" && priority !== 0 && { priority }),
       ...(delayMs !== undefined && { delayMs }),
       ...(node ? !daemon && !hasSuccessor(read) && { noSuccessor: true } : beyondShape(object)),
     },

@@ -42,6 +42,17 @@ export async function readLoad(client: KubeClient, signal?: AbortSignal): Promis
   return loadOf(...(await Promise.all([list("/api/v1/nodes"), list("/api/v1/pods")])));
 }
 
+/** Implements `Scheduling.list`. */
+export async function listLoad(client: KubeClient, signal?: AbortSignal): Promise<Load> {
+  const { load, tables } = createLoadIndex(taintsOf);
+  const fill = async ({ convert, path, replace }: Table<unknown>): Promise<void> => {
+    const { items } = await client.list({ path, convert, target: path, operation: "check spare capacity", signal });
+    replace(items as Row<unknown>[]);
+  };
+  await Promise.all([tables.nodes, tables.pods, tables.volumes].map(fill));
+  return load();
+}
+
 /** Converts Nodes and pods from the API. A taint such as disk pressure counts, because this load is not remembered. */
 export function loadOf(nodes: readonly unknown[], pods: readonly unknown[]): Load {
   const { load, tables } = createLoadIndex(taintsOf);

@@ -59,7 +59,9 @@ async function plan([method, address, body = {}]: Call): Promise<Preview> {
   const stops = runs.find((run) => run.stops)?.stops;
   const needless = runs.find((run) => run.needless)?.needless;
   if (needless) return { is: "look", text: `Nothing to do: ${needless}` };
-  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard blocks." };
+  const [warning] = runs.flatMap((run) => run.warnings ?? []);
+  const allowed: Preview = warning ? { is: "ask", text: warning } : { is: "check", text: "No guard blocks." };
+  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : allowed;
   return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps, rollout: stops ? undefined : runs[0]?.rollout };
 }
 

@@ -1,7 +1,7 @@
 import { hasEvictionCordon, isShuttingDown, type NodeView } from "#adapters/cluster/port.ts";
 import { type BaseContext, cached, createStorms, ignoreDeviceFailure, isBuiltinThat, isRecovery, minuteMs, personText } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
-import { leaseTimers } from "../../../shared/fleet/leases.ts";
+import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
 import { leftAlone, trustNow } from "../../../shared/fleet/restrictions.ts";
 import { isOnTrial } from "../../../shared/fleet/trials.ts";
 import type { Evictions } from "../../../shared/ports/evictions.ts";
@@ -10,12 +10,14 @@ import { heldByNode, holdText } from "../../../shared/rules/holds.ts";
 import { maintenanceMarks } from "../../../shared/rules/maintenance.ts";
 import { fleet, nextStorms, type StormLimits } from "../../../shared/rules/storms.ts";
 import { hasReachedLimit, maxPerDay } from "../../rules/eviction/limits.ts";
+import { reasonsOf } from "../../rules/fates.ts";
 import { findCrowded } from "../crowded.ts";
+import { type FateSources, readAround, readFates } from "./fates.ts";
 import { evictionRecord } from "./records.ts";
 
 interface EvictionSources {
   readonly runtime: BaseContext;
-  readonly ports: Pick<Ports, "cluster" | "history" | "inventory" | "restrictions">;
+  readonly ports: Pick<Ports, "cluster" | "history" | "inventory" | "restrictions"> & FateSources["ports"];
   readonly stopFile: () => string | undefined;
   readonly storm: StormLimits;
 }
@@ -89,11 +91,18 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
       }
       return undefined;
     },
-    async note(machine, lease) {
+    async whyPodsStay(machine, pods) {
+      const sources = { ports, runtime, stopFile, storm };
+      const around = await readAround(machine, sources);
+      return reasonsOf(await readFates(machine, { pods, around, evictsEarly: true, canFence: true }, sources));
+    },
+    async note(machine, lease, workloads = []) {
+      const at = clock.now();
+      const failedAt = lastRenewal(runtime, machine)?.at ?? at;
       await evictionRecord.change(store, machine, ({ evictions } = { machine, evictions: [] }) =>
         evictions.some((one) => one.lease === lease)
           ? undefined
-          : { machine, evictions: [...evictions, { at: clock.now(), lease }].slice(-maxPerDay) },
+          : { machine, evictions: [...evictions, { at, lease, failedAt, workloads }].slice(-maxPerDay) },
       );
     },
     async whyCordonStays(machine, node) {

@@ -9,6 +9,9 @@ export interface PastEviction {
   readonly at: number;
   /** The last renewal of the lease before the silence. */
   readonly lease: string;
+  /** When the silence began, and the evicted workloads as `namespace/Kind/name`. Versions before 0.8.0 stored neither. */
+  readonly failedAt?: number;
+  readonly workloads?: readonly string[];
 }
 
 /** The limit on early evictions per machine in 24 hours. Without it, a flapping link would move pods forever. */

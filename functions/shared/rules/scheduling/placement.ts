@@ -260,9 +260,9 @@ function whyWorse(
 }
 
 /** A kubelet runs some hundreds of pods. Without these limits, anybody who can create pods could make the check take very long. */
-const maxMoving = 1000;
+export const maxMoving = 1000;
 /** A pod whose demands are longer than this as JSON fits nowhere. */
-const longestShape = 10_000;
+export const longestShape = 10_000;
 
 /**
  * Whether the pods of the Node `own` fit on the other Nodes that accept pods. `fits: true` can be wrong, because `Cluster.load` leaves out

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { earlyEviction } from "#adapters/cluster/port.ts";
-import { whyPodStays } from "#functions/recovery/rules/eviction/pods.ts";
+import { whyPodStays } from "#functions/recovery/rules/fates.ts";
 import { createRack, until } from "./rack.ts";
 
 test("a pod is stateless only if its volumes and all its owners say so", async () => {
@@ -10,13 +10,13 @@ test("a pod is stateless only if its volumes and all its owners say so", async (
     const set = api.object("replicasets", name, "default");
     api.put("replicasets", { ...set, metadata: { ...set.metadata, ...metadata } });
   };
-  const addOwned = (name, type, reference = {}) => {
+  const addOwned = (name, type, reference = {}, maxSurge = "25%") => {
     add(name);
     api.put("deployments", {
       apiVersion: "apps/v1",
       kind: "Deployment",
       metadata: { name, namespace: "default" },
-      spec: { strategy: { type } },
+      spec: { strategy: { type, rollingUpdate: { maxSurge } } },
     });
     const { uid } = api.object("deployments", name, "default").metadata;
     changeSet(name, { ownerReferences: [{ apiVersion: "apps/v1", kind: "Deployment", name, uid, controller: true, ...reference }] });
@@ -24,6 +24,8 @@ test("a pod is stateless only if its volumes and all its owners say so", async (
   for (const kind of ["emptyDir", "projected", "persistentVolumeClaim", "ephemeral", "hostPath", "csi", "nfs"])
     add(kind.toLowerCase(), { [kind]: {} });
   addOwned("rolling", "RollingUpdate");
+  addOwned("no-surge", "RollingUpdate", {}, 0);
+  addOwned("no-share", "RollingUpdate", {}, "0%");
   addOwned("recreate", "Recreate");
   addOwned("rollout", "RollingUpdate", { apiVersion: "argoproj.io/v1alpha1", kind: "Rollout" });
   addOwned("gone", "RollingUpdate", { name: "none" });
@@ -36,6 +38,29 @@ test("a pod is stateless only if its volumes and all its owners say so", async (
 
   api.deny("get", "replicasets");
   expect([await stateless(), await cluster.missingForOwners()]).toEqual([[], ["get replicasets.apps"]]);
+});
+
+test("a pod stays for a long toleration, a fixed address, or a selector that names its Node", async () => {
+  const { api, cluster } = await createRack({ gpus: 0 });
+  const tolerating = (tolerationSeconds, key = "node.kubernetes.io/unreachable") => ({
+    tolerations: [{ key, operator: "Exists", effect: "NoExecute", tolerationSeconds }],
+  });
+  const multus = (more) => ({ annotations: { "k8s.v1.cni.cncf.io/networks": JSON.stringify([{ name: "lan", ...more }], null, 1) } });
+  const cases = [
+    [tolerating(300), undefined],
+    [tolerating(3600), "toleration"],
+    [tolerating(undefined), "toleration"],
+    [tolerating(undefined, ""), "toleration"],
+    [tolerating(undefined, "dedicated"), undefined],
+    [multus({ ips: [] }), undefined],
+    [multus({ ips: ["192.0.2.7/24"] }), "fixed-address"],
+    [multus({ mac: "02:00:00:00:00:07" }), "fixed-address"],
+    [{ annotations: { "cni.projectcalico.org/ipAddrs": '["192.0.2.7"]' } }, "fixed-address"],
+    [{ nodeSelector: { "kubernetes.io/hostname": "w1" } }, true],
+  ];
+  for (const [at, [settings]] of cases.entries()) api.addPod({ name: `pod-${at}`, node: "w1", ...settings });
+  const pods = await cluster.podsWithOwners("m1");
+  expect(pods.map(({ hasOneNode, staysFor }) => staysFor ?? hasOneNode)).toEqual(cases.map(([, expected]) => expected));
 });
 
 test("a pod of a silent Node is replaced while it still terminates, within its budget, and a run takes the cordon over", async () => {

@@ -15,6 +15,7 @@ const name = "gpu-02";
 const functions = [nodeLost, evictEarly, endEviction, powerCycle];
 const watch = ["recovery", "late-leases", "storms", "silences", "evictions", "attention"];
 const web = { name: "web-0", owner: "ReplicaSet/web" };
+const refusal = { service: "kubelet", answered: false, refused: true, seen: "ECONNREFUSED" };
 
 async function start(facts = {}, options = {}) {
   const machines = rack.slice(0, 4).map((one) => ({ name: one, evictAfter: "30s", ...(one === name && facts) }));
@@ -95,6 +96,7 @@ describe.each([
   ["all leases stop", {}, ({ rig }) => rig.world.machines().map((one) => one.isolate())],
   ["the API stops answering", {}, ({ rig }) => void rig.clock.sleep(20_000).then(() => Object.assign(rig.world.api, { reachable: false }))],
   ["its kubelet answers", {}, ({ box }) => Object.assign(box.host, { kubeletAnswers: true })],
+  ["it refuses connections", {}, ({ rig }) => vi.spyOn(rig.ports.os, "signsOfLife").mockResolvedValue([refusal])],
   ["it has no stateless pod", {}, ({ box }) => Object.assign(box, { pods: [{ ...web, hasClaims: true }] })],
   ["a run restarts it", {}, ({ rig }) => rig.say("power-cycle", { machine: name, hard: true })],
 ])("if %s", (_, facts, prepare = undefined) => {
@@ -153,6 +155,43 @@ test("a disruption budget is respected, and asked again", async () => {
   box.pods = box.pods.map((pod) => ({ ...pod, toleratesOutOfService: true }));
   await pass(300);
   expect((await runs())[0].outcome.result).toMatch(/evicted default\/web-0.*default\/web-1; not evicted: default\/web-2/);
+});
+
+test("a refused eviction is not retried after the lease is renewed", async () => {
+  const { box, pass, runs } = await start();
+  const pod = { ...web, blockedBy: "web" };
+  box.pods = [pod];
+  box.isolate();
+  await pass(38);
+  box.isolate(false);
+  pod.blockedBy = undefined;
+  await pass(20);
+  expect([box.pods, (await runs())[0].outcome.result]).toEqual([[pod], expect.stringContaining("it has renewed its lease")]);
+});
+
+test("nothing is evicted during the startup delay", async () => {
+  const { box, evicted, pass, rig } = await start();
+  await rig.restart({ config: { grace: "2m" } });
+  rig.world.api.reachable = false;
+  await pass(30);
+  rig.world.api.reachable = true;
+  await pass(20);
+  box.hang();
+  await pass(90);
+  expect(evicted()).toEqual([]);
+  await pass(30);
+  expect(evicted()).toEqual(["web-0"]);
+});
+
+test("nothing is evicted during the cooldown after a mass failure", async () => {
+  const { box, evicted, pass, rig, why } = await start();
+  for (const isCutOff of [true, false]) {
+    for (const other of ["gpu-03", "gpu-04"]) rig.world.machine(other).isolate(isCutOff);
+    await pass(70);
+  }
+  box.hang();
+  await pass(60);
+  expect([evicted(), (await why()).eviction.obstacle]).toEqual([[], "too many machines stopped responding at once"]);
 });
 
 test("the recovery keeps its time, takes the cordon over, and removes it only after the checks", async () => {
