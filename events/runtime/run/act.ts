@@ -2,7 +2,6 @@ import type { Act, ActOutcome, Observation } from "../../runs/function.ts";
 import type { Fact, Verdict } from "../../runs/journal.ts";
 import { openObligations, switchesPower, unansweredBefore } from "../../runs/journal-queries.ts";
 import { codeOfAct } from "../../runs/outcome.ts";
-import { stallOf } from "../../runs/stalls.ts";
 import { leftUndoneResult } from "../../runs/step-titles.ts";
 import { humanDuration, milliseconds } from "../../util/duration.ts";
 import { LightsoutError, TerminalError } from "../../util/errors.ts";
@@ -10,15 +9,13 @@ import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { attemptsOf, latest, outcome, outcomesOf, park, positionWithRetry, uncountedMs, wasAttempted } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
-import { isWaitingInStep, noteExecuting } from "./crashes.ts";
-import { inSlot, unlessEnded, withinTime } from "./limited-work.ts";
+import { unlessEnded, withinTime } from "./limited-work.ts";
 import { backstop, limitsOf } from "./limits.ts";
+import { observeUntilKnown } from "./observe-before.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
-import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
+import { settle, settleOpenIntent, type Times } from "./settle.ts";
 import { withSlot } from "./slots.ts";
-import { mayStall, refuseIfBack, stall, stalledEveryMs } from "./stall.ts";
-import { explainPortError } from "./unlisted-ports.ts";
-import { deadline, pauseOf } from "./waits.ts";
+import { mayStall, stall } from "./stall.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
 
@@ -250,55 +247,4 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
   const pauseMs = unsent === "held" ? 1000 : Math.max(againMs, Math.ceil(backoffMs));
   context.show({ status: "waiting", reason: `${act.verb}: ${seen}`, step, nextWake: context.runtime.clock.now() + pauseMs });
   await context.control.wait(pauseMs);
-}
-
-/**
- * Reads the machine's state before the action until the state is known. If it is still unknown after one settle time, the run stalls or
- * parks, except for `patient` actions, which wait longer. Returns `undefined` if the run can continue without the action.
- */
-async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
-  const { clock } = context.runtime;
-  const end = clock.mono() + times.settleMs;
-  const givesUpAt = act.giveUpAfter && attemptsOf(context, step) === 0 ? clock.mono() + milliseconds(act.giveUpAfter) : undefined;
-  const since = clock.now();
-  let left: (() => number) | undefined;
-  for (let count = 1; ; count += 1) {
-    const isPartOfWait = isWaitingInStep(context.journal.entries);
-    const seen: Looked = await inSlot(context, times.observeMs, act.before ?? act.observe, { isPartOfWait, isProbe: true }).catch(
-      (error: unknown) => {
-        const mistake = explainPortError(context, error);
-        if (mistake) throw mistake;
-        return unobserved(error);
-      },
-    );
-    if (seen.is !== "cannot-tell") return seen;
-    context.control.boundary();
-    if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
-    if (act.within !== undefined) {
-      left ??= await deadline(context, step, milliseconds(act.within));
-      if (left() <= 0) return undefined;
-    } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: outcome not known yet: ${seen.seen}`, seen.outage);
-    else if (clock.mono() >= end && count >= fewestObservations) await stallOrPark(context, step, act, seen);
-    const pause = stallOf(context.journal.entries) ? stalledEveryMs : pauseOf(context, since, times.everyMs);
-    context.show({ status: "waiting", reason: `${act.verb}: outcome not known yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
-    await noteExecuting(context, false);
-    await context.control.wait(pause);
-    context.control.boundary();
-  }
-}
-
-async function stallOrPark(context: RunContext, step: string, act: Act, observed: Observation): Promise<void> {
-  if (!mayStall(context, act)) {
-    const retry = `lightsout resume ${context.name.run} did-not-happen`;
-    return park(context, step, `the state of ${act.machine} cannot be read: ${observed.seen}. Nothing was sent. To try again: ${retry}`);
-  }
-  await refuseIfBack(context, step, act, observed);
-  await stall(context, step, observed.seen);
-}
-
-/** Journals the reason for the wait, once. The wait does not count as working time. */
-async function noteWait(context: RunContext, step: string, reason: string, outage?: true): Promise<void> {
-  const last = context.journal.entries.at(-1);
-  if (last?.is === "waiting" && last.step === step && last.outage === outage) return;
-  await context.journal.append({ is: "waiting", step, reason, paused: true, ...(outage && { outage }) });
 }
