@@ -37,6 +37,18 @@ test("a control plane that responds but has lost its disk is offered a repair in
     await followReturn(rig);
   }));
 
+test("a worker whose recovery will do nothing is offered a repair without the usual five minutes", () =>
+  withRig({}, async (rig) => {
+    rig.box.pods.push(database);
+    rig.box.sickness.begin("dead-kubelet", { curedBy: "power-cycle" });
+    await rig.clock.sleep(1.5 * minutes);
+    expect(rig.phones.all, "a kubelet may only be restarting").toEqual([]);
+    await rig.clock.sleep(2 * minutes);
+    expect(newest(rig)?.advice?.[0]).toMatchObject({ action: { verb: "repair", target: "w-01" } });
+    await rig.clock.sleep(4 * minutes);
+    expect(rig.phones.all).toHaveLength(1);
+  }));
+
 test.for([
   ["recover w-01", 8],
   ["recover w-01", 20],

@@ -142,6 +142,7 @@ export const machineHelp = {
     ],
     notes: [
       "Reported after 5 minutes, or 12 while a run works on the machine. Never reported while it is held, asleep or meant to be off.",
+      "Reported after about 2 minutes if its kubelet stops reporting while Talos responds, unless it has just booted or is repaired automatically.",
       "Flapping and repeated restarts are reported at once. They clear after twice their usual interval, and at least 30 minutes.",
       "Outages do not count while the machine is held, or cordoned by someone else.",
       "Urgent if an etcd member is unhealthy, or if a Node is not Ready and no other machines do its work.",

@@ -78,8 +78,15 @@ function fixOf({ diagnosis: { next, remedy } }: Diagnosed): DiagnosedMachine["fi
   return next.action ? "repair" : "repair-blocked";
 }
 
+/** Whether waiting is useless: the machine is not booting, its recovery will do nothing, and no automatic repair will follow. */
+function isLeftToOperator({ diagnosis, facts }: Diagnosed): boolean {
+  const mayHeal = facts.health?.trouble?.bootedAt !== undefined || facts.machine.repair !== undefined;
+  return !mayHeal && diagnosis.remedy !== undefined && isBeyondRecovery(diagnosis, symptomsOf(facts));
+}
+
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
+  if (isLeftToOperator({ diagnosis, facts })) return true;
   // A run that is blocked by a guard is not helping an unhealthy machine.
   const isHeldBack = facts.run?.guard !== undefined && !plain.includes(diagnosis.code);
   const mayBeHelped = facts.run !== undefined && !isHeldBack && !isBeyondRecovery(diagnosis, symptomsOf(facts));
