@@ -93,8 +93,8 @@ export async function attest(
   const reason = cut(words.join(" ").replace(/^["'“„‘]|["'”“’]$/g, ""), 200) || "from chat";
   const until = new Date(operator.now() + attestedMs).toISOString();
   if ((await send(offAttested, { machine, reason, until })).repeated) return [repeatedText];
-  const { counts, power } = await operator.attested(machine);
+  const { counts } = await operator.attested(machine);
   return counts
     ? [`${machine} is confirmed off. Leave it unplugged, because its volumes may be attached to other machines.`]
-    : [`Your confirmation has no effect: ${machine} shows signs of life (power: ${power}).`];
+    : [`Your confirmation has no effect: ${machine} shows signs of life. To check it, send: why ${machine}`];
 }

@@ -1,5 +1,5 @@
 import { type Problem, problemId } from "../problems/problem.ts";
-import { manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
+import { type ManualFence, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -21,7 +21,7 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
   return [...site.incidents.values()].flatMap(({ machine, manualFence: fence, openedAt }): Problem | [] => {
     if (!fence || !isOperatorFencing(machine, site)) return [];
     const { what, why } = manualFenceText(machine, fence);
-    const error = fence.stage === "unplug" ? site.power.get(machine)?.silent?.why : undefined;
+    const severity = fence.stage === "unplug" ? "urgent" : severityOfDown([machine], site);
     const kind = kindByCause[fence.cause];
     const [place] = groupByPlace(kind, "switch:", [{ machine }], site.placeOf);
     const subject = place && !taken.has(problemId(place)) ? place.subject : machine;
@@ -29,12 +29,22 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
     return {
       kind,
       subject,
-      severity: fence.stage === "unplug" ? "urgent" : severityOfDown([machine], site),
+      severity,
       machines: [machine],
       what,
-      why: error === undefined ? why : `${why}: ${error}`,
+      why: severity === "urgent" ? withUrgentDetail(why, machine, fence, site) : why,
       ...nextAction(machine, site),
       since: new Date(openedAt).toISOString(),
     };
   });
+}
+
+/** A fenced machine becomes urgent again if its workloads fail elsewhere. That alert must not just repeat that no pod waits. */
+function withUrgentDetail(why: string, machine: string, { pods, stage }: ManualFence, site: SiteRecords): string {
+  const error = site.power.get(machine)?.silent?.why;
+  if (stage === "unplug" && error !== undefined) return `${why} (${error})`;
+  if (stage !== "plug-in" || pods.length > 0) return why;
+  return site.placeOf(machine)?.role === "control-plane"
+    ? `${why}, but the cluster is missing a control plane`
+    : "Its pods were freed, but not all of its workloads are known to run elsewhere. Check them and the other machines";
 }

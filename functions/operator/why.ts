@@ -194,7 +194,10 @@ function answerTo(found: WhyFacts, status: MachineStatus): string | undefined {
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
     const steps = waiting.down && found.advice ? found.advice.map(({ text }) => text) : [waiting.hands ?? [], waiting.commands].flat();
-    const next = steps.find((step) => step !== commandText(lightsout("why", found.machine)));
+    const asksToConfirm = waiting.down && found.advice?.some((step) => step.is === "manual" && step.code === "unplug");
+    // Chat shows only this answer, so a request to confirm needs its command too.
+    const [first, second] = steps.filter((step) => step !== commandText(lightsout("why", found.machine)));
+    const next = asksToConfirm ? `${first}. To confirm: ${second}` : first;
     return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${silent === undefined ? "" : `. ${silent}`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
   if (silent !== undefined) return silent;

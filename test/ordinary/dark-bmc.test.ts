@@ -66,6 +66,7 @@ test.for([6, 45])("a confirmation after %i minutes frees the pods of an unplugge
     box.feed(false);
     await clock.sleep(after * minutes);
     expect(shown()).toMatch(/default\/db-0.*unplug every power cord.*lightsout attest w-01 off/s);
+    expect(await phones.write(onCall, "why w-01")).toContain('To confirm: lightsout attest w-01 off --reason "it is unplugged"');
     expect((await type(`lightsout approve ${box.name} --yes`))?.exit).toBeGreaterThan(0);
     await clock.sleep(minutes);
     expect(box.node.taintedAt).toBeUndefined();
@@ -83,3 +84,24 @@ test.for([6, 45])("a confirmation after %i minutes frees the pods of an unplugge
     await expectAllClear(rig);
   }),
 );
+
+test("a fenced machine says why it is urgent again when its pods fail on another machine", () =>
+  withRig({}, async (rig) => {
+    const { box, clock, phones, type, world } = rig;
+    const pods = startPods(rig);
+    box.feed(false);
+    await clock.sleep(5 * minutes);
+    await type("lightsout attest w-01 off --reason unplugged");
+    await clock.sleep(minutes);
+    pods.reconcile();
+    await clock.sleep(20 * minutes);
+    const shown = () =>
+      phones
+        .of(onCall)
+        .flatMap(({ lines, over }) => (over ? [] : lines))
+        .join("\n");
+    expect(shown()).toContain("No pod waits for it any more");
+    world.machine("w-02").hang();
+    await clock.sleep(3 * minutes);
+    expect(shown()).toContain("not all of its workloads are known to run elsewhere");
+  }));

@@ -21,13 +21,12 @@ interface Answer {
   readonly runs?: readonly string[];
   readonly off?: string;
   readonly counts?: boolean;
-  readonly power?: string;
 }
 
 /** Sends one order. Returns its run, and what the person must know about it. */
 export async function send(request: Call, id: string): Promise<{ readonly run: string | undefined; readonly warning: string | undefined }> {
-  const { counts, off, power, runs } = await call<Answer>(request, id);
-  if (counts === false) throw new Error(`Your confirmation has no effect: the machine shows signs of life (power: ${power})`);
+  const { counts, off, runs } = await call<Answer>(request, id);
+  if (counts === false) throw new Error("Your confirmation has no effect: the machine shows signs of life");
   return { run: runs?.[0], warning: off && `The run powered off ${off}, and it stays off.` };
 }
 

@@ -111,7 +111,7 @@ describe("what is sent", () => {
     operator.set({ word: { counts: false, power: "On" } });
     expect(await run(...attest)).toMatchObject({
       exit: 1,
-      out: "Your confirmation has no effect: r740-01 shows signs of life (power: On)",
+      out: "Your confirmation has no effect: r740-01 shows signs of life. Check it with: lightsout why r740-01",
     });
   });
 
