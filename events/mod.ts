@@ -41,6 +41,7 @@ export {
   shadowsBuiltin,
 } from "./catalogue/shadowing.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./catalogue/triggers.ts";
+export { type Displaced, type DisplacedWorkload, type Downtime, displacedRecord, downtimeRows } from "./observed/displaced.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./observed/gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./observed/gpus.ts";
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./observed/hardware.ts";

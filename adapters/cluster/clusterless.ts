@@ -23,6 +23,8 @@ export const clusterless: Cluster = {
   missingForOwners: async () => [],
   evict: noCluster,
   replicas: async () => new Map(),
+  replicaStates: async () => [],
+  claimedVolumes: async () => [],
   attachments: async () => [],
   isFencedByCeph: async () => false,
   services: async () => [],

@@ -47,6 +47,10 @@ export interface Cluster {
     signal?: AbortSignal,
     only?: { readonly readyWithout: string },
   ): Promise<ReadonlyMap<string, number>>;
+  /** The replicas on a machine or in a namespace. */
+  replicaStates(scope: { readonly machine: string } | { readonly namespace: string }, signal?: AbortSignal): Promise<readonly Replica[]>;
+  /** The PersistentVolumes that are bound to a claim. */
+  claimedVolumes(signal?: AbortSignal): Promise<readonly ClaimedVolume[]>;
   /** Names of the volumes still attached to the Node (VolumeAttachments). */
   attachments(machine: string, signal?: AbortSignal, options?: AttachmentFilter): Promise<string[]>;
   /** Whether ceph-csi would blocklist the Node if the out-of-service taint detached its volumes now. */
@@ -126,6 +130,38 @@ export interface AttachmentFilter {
   readonly exceptDaemonSets?: boolean;
   /** Those of pods that tolerate the out-of-service taint without a time limit. */
   readonly exceptTolerating?: boolean;
+  /** Also leaves out the volumes that Kubernetes has begun to detach. */
+  readonly exceptDetaching?: boolean;
+}
+
+/** A pod that its controller keeps running on any Node. Pods of Jobs, pods of one machine and expendable pods are not replicas. */
+export interface Replica {
+  readonly uid: string;
+  readonly name: string;
+  /** `namespace/Kind/name`. */
+  readonly workload: string;
+  readonly node?: string | undefined;
+  /** Both in milliseconds since the epoch, by the cluster's clocks. `readyAt` is the last change of `isReady`. */
+  readonly createdAt?: number | undefined;
+  readonly readyAt?: number | undefined;
+  readonly isReady: boolean;
+  /** Its kubelet last reported ready containers. This stays true when its Node goes silent. */
+  readonly wasReady: boolean;
+  /** At least one container or init container is running. */
+  readonly isRunning: boolean;
+  readonly isDeleting: boolean;
+  /** Why it cannot be scheduled, or why a container fails. */
+  readonly error?: string | undefined;
+  /** Its PersistentVolumeClaims, as `namespace/name`. */
+  readonly claims: readonly string[];
+}
+
+export interface ClaimedVolume {
+  readonly name: string;
+  readonly claim: string;
+  /** Only one Node may use it at a time. */
+  readonly isExclusive: boolean;
+  readonly attachments: readonly { readonly node: string; readonly isDetaching: boolean; readonly error?: string | undefined }[];
 }
 
 /** Pods are named `namespace/name`. Those in `left` wait for pod GC. */
@@ -328,6 +364,8 @@ export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && 
 /** How long a drain may take, and the callback for its progress. */
 export interface DrainRequest {
   readonly deadlineMs: number;
+  /** How long to wait afterwards for the volumes of the evicted pods to detach. The drain succeeds even if they do not. */
+  readonly detachMs?: number;
   /** Evicts only the pods that are `ofMachine`, and reports no others. */
   readonly onlyOfMachine?: boolean;
   /** Called again and again while pods hold the drain up, with their names and the reasons. */
@@ -423,6 +461,10 @@ export const isGpuResource = (name: string): boolean =>
 /** The workload of a pod, as `namespace/Kind/name`. A pod without an owner is its own workload, `namespace/name`. */
 export const workloadOf = ({ name, namespace, owner }: Pick<PodView, "name" | "namespace" | "owner">): string =>
   `${namespace}/${owner ?? name}`;
+
+/** A workload's name without its generated suffix. Each release of a Deployment and each run of a CronJob gives its pods a new owner. */
+export const stableWorkload = (name: string): string =>
+  name.replace(/\/ReplicaSet\/(.+)-[b-df-hj-np-tv-xz24-9]{6,10}$/, "/Deployment/$1").replace(/\/Job\/(.+)-[2-4]\d{7}$/, "/CronJob/$1");
 
 /** The workloads on a machine when it was lost, without the pods that belong to the machine, and which of them could have taken the machine down. */
 export function workloadsOn(pods: readonly PodView[]): Required<Pick<Incident, "workloads" | "suspects">> {

@@ -15,6 +15,7 @@ import {
 } from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
+import { readDowntimeLines } from "./downtimes.ts";
 import { type Item, outageKey } from "./grouping.ts";
 import type { AskedQuestion, Notification } from "./notification.ts";
 import type { PersonResponse } from "./transitions.ts";
@@ -122,14 +123,15 @@ interface Ending extends Pick<Notification, "text" | "lines"> {
 }
 
 /** The final text of a message. It says "back in service" only of machines that are Ready after a successful run, or after a later fix. */
-export async function readEnding(matter: Notification, { operator, placeOf }: NotifierContext): Promise<Ending> {
+export async function readEnding(matter: Notification, { operator, placeOf, runtime }: NotifierContext): Promise<Ending> {
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
   const { isOk, isOutdated, summary } = await readLastRun(matter, operator);
   const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
   const isBack = (isOk || isOutdated) && rows.length > 0 && rows.every(isInService);
-  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
+  const downtimes = await readDowntimeLines(names, Math.min(matter.alarm.at, Date.parse(summary?.startedAt ?? "") || Infinity), runtime);
+  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: downtimes, isUnconfirmed };
   const says = summary && ((await operator.story?.(summary))?.says ?? `${runText(summary)}: ${summary.reason}`);
   const text = says ? `${says.replace(/\.$/, "")}.` : `No longer needs attention: ${matter.text}`;
-  return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };
+  return { text: cut(text, 500), lines: [...statesOf(rows), ...downtimes], isUnconfirmed };
 }

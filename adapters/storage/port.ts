@@ -4,15 +4,23 @@ import type { PodView } from "../cluster/port.ts";
 export interface Storage {
   /**
    * Whether one more machine may be taken down now. Storage that is unhealthy, does not respond or gives an unknown response means no. A
-   * cluster without replicated storage means yes, with `none`, and `why` names what was looked for.
+   * cluster without replicated storage means yes, with `none`, and `why` names what was looked for. Storage that Lightsout cannot
+   * check means yes, with `unchecked`.
    */
-  health(signal?: AbortSignal): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true }>;
-  /** The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. */
-  nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
+  health(
+    signal?: AbortSignal,
+  ): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true; readonly unchecked?: true }>;
+  /**
+   * The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. Without
+   * `onlyKnown`, that includes the Nodes that may hold storage which Lightsout cannot check.
+   */
+  nodes(signal?: AbortSignal, filter?: { readonly onlyKnown: boolean }): Promise<ReadonlyMap<string, string>>;
   /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
   lostWithNode(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
   /** What the permanent loss of this Node does to the storage. Throws if that is unknown. */
   removalEffects(node: string, signal?: AbortSignal): Promise<readonly RemovalEffect[]>;
+  /** A warning before any wipe, if the cluster has replicated storage that Lightsout cannot check. */
+  wipeWarning(signal?: AbortSignal): Promise<string | undefined>;
   /** The disks or OSDs of one Node, or of all; `undefined` if the configuration excludes this kind. Throws if they are unknown. */
   devices(kind: StorageKind, node: string | undefined, signal?: AbortSignal): Promise<readonly StorageDevice[] | undefined>;
   /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */

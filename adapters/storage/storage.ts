@@ -6,6 +6,7 @@ import { readOtherLayouts } from "./longhorn-shards.ts";
 import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 import { cephRemoval, longhornRemoval } from "./removal.ts";
+import { describeUnchecked, uncheckedNodes, uncheckedWarning } from "./unchecked.ts";
 
 export type { ReadObjects };
 
@@ -30,7 +31,7 @@ export function createStorage(options: {
   readObjects: ReadObjects;
   kind: "auto" | "none" | keyof typeof kinds;
   clock: Clock;
-}): Pick<Storage, "health" | "nodes" | "lostWithNode" | "devices" | "removalEffects"> {
+}): Pick<Storage, "health" | "nodes" | "lostWithNode" | "devices" | "removalEffects" | "wipeWarning"> {
   const { clock, kind, readObjects } = options;
   const asked = kind === "auto" ? Object.keys(kinds) : kind === "none" ? [] : [kind];
   const readEach = async <Item>(read: (kind: StorageKind) => Promise<readonly Item[] | undefined>): Promise<Item[]> => {
@@ -41,9 +42,18 @@ export function createStorage(options: {
       });
     return found.flatMap((items) => items ?? []);
   };
+  const wipeWarning: Storage["wipeWarning"] = async (signal) => (kind === "auto" ? uncheckedWarning(readObjects, signal) : undefined);
   return {
-    nodes: async (signal) => new Map(await readEach((name) => holders[name](readObjects, signal))),
-    removalEffects: (node, signal) => readEach((name) => removals[name](readObjects, node, signal)),
+    wipeWarning,
+    async nodes(signal, filter) {
+      const known = await readEach((name) => holders[name](readObjects, signal));
+      return new Map([...(kind === "auto" && !filter?.onlyKnown ? await uncheckedNodes(readObjects, signal) : []), ...known]);
+    },
+    async removalEffects(node, signal) {
+      const effects = await readEach((name) => removals[name](readObjects, node, signal));
+      const what = await wipeWarning(signal);
+      return what === undefined ? effects : [...effects, { what, atRisk: [] }];
+    },
     devices: async (of, node, signal) => (asked.includes(of) ? devices[of](readObjects, node, signal) : undefined),
     lostWithNode: async (node, pods, signal) =>
       pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,
@@ -58,6 +68,8 @@ export function createStorage(options: {
         const unhealthy = there.filter(({ healthy }) => !healthy);
         if (unhealthy.length > 0) return { healthy: false, why: unhealthy.map(({ why }) => why).join("; ") };
         if (there.length > 0) return { healthy: true, why: there.map(({ why }) => why).join("; ") };
+        const unchecked = kind === "auto" ? await describeUnchecked(readObjects, signal) : undefined;
+        if (unchecked !== undefined) return { healthy: true, unchecked: true, why: unchecked };
         return {
           healthy: true,
           none: true,

@@ -65,6 +65,10 @@ const kinds = {
   down: { followsDecline: true, mayBeOutage: true },
   sick: { mayBeOutage: true },
 
+  // Workloads of failed machines
+  "workload-stuck": {},
+  "second-writer": {},
+
   // Patterns in past outages
   "repeat-offender": {},
   "shared-outages": {},

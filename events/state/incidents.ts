@@ -44,6 +44,8 @@ export interface Incident {
   readonly position?: number;
   /** What ran on the machine when it was lost, as `namespace/Kind/name` (no DaemonSets). */
   readonly workloads?: readonly string[];
+  /** One of those workloads has a PersistentVolumeClaim. */
+  readonly hasClaims?: true;
   /** The workloads that could have crashed the machine. If two lost machines have the same suspect, that is suspicious. */
   readonly suspects?: readonly string[];
   /** The workloads with a pod that had arrived only minutes before. Absent if the age of the pods is unknown. */
@@ -94,7 +96,10 @@ export interface Incidents {
     machine: string,
     reason: string,
     now: number,
-    seen?: Pick<Incident, "bootID" | "doubt" | "workloads" | "suspects" | "newcomers" | "silentSince" | "announced" | "lastLease"> & {
+    seen?: Pick<
+      Incident,
+      "bootID" | "doubt" | "workloads" | "suspects" | "newcomers" | "silentSince" | "announced" | "lastLease" | "hasClaims"
+    > & {
       readonly healthyAt?: number;
     },
   ): Promise<Incident>;

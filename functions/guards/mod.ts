@@ -179,7 +179,17 @@ export function createGuards(
     // After `budget`, so that requests over budget are refused at once and do not queue.
     turnsGuard(ports, runtime),
     capacityGuard({ runtime, ports }),
-    storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
+    storageGuard({
+      storage: ports.storage,
+      hasOwnLimit: (machine) =>
+        (ports.policy.upgrade.pools?.get(ports.inventory.machine(machine).pool)?.maxUnavailable ?? ports.policy.upgrade.maxUnavailable) !==
+        undefined,
+      node,
+      nodes: () => ports.cluster.nodes(),
+      reservations,
+      runs,
+      clock,
+    }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ ...ports, clock, ledger: runtime.ledger, node, reservations, runs, now }),
     // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.

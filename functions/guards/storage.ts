@@ -12,6 +12,8 @@ import { type AnswerOrQuestion, allow, ask, type BuiltinGuard, wait } from "../s
  */
 export function storageGuard(options: {
   storage: Storage;
+  /** Whether the site has set `maxUnavailable` for this machine. That limit then applies to storage that Lightsout cannot check. */
+  hasOwnLimit: (machine: string) => boolean;
   node: (machine: string) => Promise<NodeView | undefined>;
   nodes: () => Promise<readonly NodeView[]>;
   reservations: Reservations;
@@ -66,7 +68,7 @@ export function storageGuard(options: {
       const exempt = await isExempt(intent);
       if (exempt !== undefined) return allow(exempt);
       const health = await storage.health();
-      if (health.none) return allow(health.why);
+      if (health.none || (health.unchecked && options.hasOwnLimit(intent.machine))) return allow(health.why);
       const holder = await slot.take(intent.run);
       if (holder !== undefined)
         return wait(`run ${holder} is taking another machine down, and storage tolerates only one at a time`, holder);

@@ -14,6 +14,8 @@ import {
   builtinTypeOf,
   type Claim,
   commandText,
+  displacedRecord,
+  downtimeRows,
   guardText,
   humanDuration,
   lightsout,
@@ -83,6 +85,7 @@ export async function explainMachine(
   const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
   const readiness = await createPrediction(look)(facts, objections);
   const [lastCrash] = await readCrashSummaries(options.runtime.store, name);
+  const downtimes = downtimeRows((await displacedRecord.get(options.runtime.store, name))?.workloads ?? [], runtime.clock.now());
   const failure = look.silent.get(name);
   const isRejected = hasClusterAccessProblem(runtime);
   const member = (await apiOutageRecord.inPicture(runtime.picture))?.members[name];
@@ -114,6 +117,7 @@ export async function explainMachine(
     readiness,
     versions: (await readVersions(options))(facts, status),
     refusedBoots: (arm?.refused ?? []).map(refusedBoot),
+    ...(downtimes.length > 0 && { downtimes }),
     ...(lastCrash && { lastCrash }),
     left: leftOn(facts),
     silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
@@ -250,7 +254,7 @@ const isNotable = ({ act, summary }: Why["runs"][number]): boolean =>
 const lastNotable = (runs: Why["runs"]): Why["runs"][number] | undefined => runs.find(isNotable) ?? runs[0];
 
 function lastNews(
-  { incident, left, machine, now, runs, trust }: WhyFacts,
+  { downtimes, incident, left, machine, now, runs, trust }: WhyFacts,
   recovery: string | undefined,
   awake: string | undefined,
 ): string {
@@ -262,6 +266,8 @@ function lastNews(
     return `It has not responded for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
   const notable = lastNotable(runs);
   const news = recovery ?? resultOf(notable, machine);
+  const waiting = downtimes?.find(({ ready }) => !ready);
+  if (waiting) return `${news.replace(/\.$/, "")}. ${waiting.text}`;
   if (awake === undefined || incident?.state === "open") return news;
   // The result of a wake names the pods of that time, which may have ended since.
   const wasWoken = notable?.summary.outcome?.status === "ok" && builtinTypeOf(notable.summary.event) === wakeRequested.type;

@@ -1,7 +1,7 @@
 import type { BudgetRefusal, DrainReport, DrainRequest, PodPreview } from "#adapters/cluster/port.ts";
 import type { Clock } from "#events";
 import type { FakeApi, FakePod } from "./faults.ts";
-import type { FakeMachine } from "./machine.ts";
+import { canDetach, type FakeMachine } from "./machine.ts";
 import { hasDeadRuntime } from "./symptoms.ts";
 
 /** How often a blocked drain checks its pods. */
@@ -46,6 +46,7 @@ export async function drainFake(machine: FakeMachine, request: DrainRequest, aro
     if (!here.some(isGoing) || clock.mono() >= end) break;
   }
   requireApi();
+  if (request.detachMs) await detachVolumes(machine, evicted, request.detachMs, around);
   const budgets = here.flatMap(budgetOf);
   return {
     evicted: evicted.map(nameOf),
@@ -53,6 +54,20 @@ export async function drainFake(machine: FakeMachine, request: DrainRequest, aro
     irreplaceable: here.filter((pod) => !isGoing(pod)).map(nameOf),
     ...(budgets.length > 0 && { budgets }),
   };
+}
+
+/** Detaches the volumes that only the evicted pods used, and waits for a limited time while they are stuck. */
+async function detachVolumes(
+  machine: FakeMachine,
+  evicted: readonly FakePod[],
+  withinMs: number,
+  { clock, signal }: Surroundings,
+): Promise<void> {
+  const mounts = (pods: readonly FakePod[], volume: string): boolean => pods.some(({ volumes }) => volumes?.includes(volume));
+  const isUnused = (volume: string): boolean => mounts(evicted, volume) && !mounts(machine.pods, volume);
+  const end = clock.mono() + withinMs;
+  while (!canDetach(machine) && machine.volumes.some(isUnused) && clock.mono() < end) await clock.sleep(everyMs, signal);
+  if (canDetach(machine)) machine.volumes = machine.volumes.filter((volume) => !isUnused(volume));
 }
 
 /** What `drainFake` would do now. */

@@ -15,7 +15,8 @@ import { drainFake, nameOf, previewFakeDrain } from "./cluster-drain.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import { createFakeOwners } from "./evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
-import { type FakeMachine, isEvictedByTaint, staysAttached } from "./machine.ts";
+import { type FakeMachine, isDetaching, isEvictedByTaint, staysAttached } from "./machine.ts";
+import { createFakeReplicas } from "./replicas.ts";
 import { addressesOf, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
@@ -23,7 +24,13 @@ import { gpusOf } from "./workloads.ts";
 const monitorGraceMs = 40_000;
 
 /** The cluster port for simulated machines: cordons record their owner, taints detach storage, drains respect PodDisruptionBudgets. */
-export function createFakeCluster(options: { clock: Clock; site: string; machines: readonly FakeMachine[]; api: FakeApi }): Cluster {
+export function createFakeCluster(options: {
+  clock: Clock;
+  site: string;
+  machines: readonly FakeMachine[];
+  api: FakeApi;
+  pendingPods(): readonly FakePod[];
+}): Cluster {
   const { clock, site, machines, api } = options;
 
   const of = (name: string, operation: string) => reach(options, name, operation);
@@ -116,6 +123,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       }));
     },
     ...owners,
+    ...createFakeReplicas(options, of),
     async replicas(workloads, _, only) {
       of(machines[0]?.name ?? "", "read pods");
       const counted = machines.filter((machine) => !only || (machine.name !== only.readyWithout && machine.isReady()));
@@ -127,7 +135,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     async attachments(name, _, filter) {
       const machine = of(name, "read attachments");
       machine.power();
-      return machine.volumes.filter((volume) => !(filter?.exceptTolerating && staysAttached(machine, volume)));
+      return machine.volumes
+        .filter((volume) => !(filter?.exceptTolerating && staysAttached(machine, volume)))
+        .filter((volume) => !(filter?.exceptDetaching && isDetaching(machine, volume)));
     },
     async taintOutOfService(name, permit, proof) {
       admit(permit, name, "taint-out-of-service");

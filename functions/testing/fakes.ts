@@ -216,8 +216,8 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   });
   const restrictions = createFakeRestrictions(clock, inventory);
   const history = createFakeHistory(clock);
-  const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
-  const cluster = createFakeCluster({ clock, site, machines, api });
+  const { pendingPods, scheduling, workloads } = createFakeScheduling({ clock, machines, api });
+  const cluster = createFakeCluster({ clock, site, machines, api, pendingPods });
   const power: Ports["power"] = {
     of(name) {
       if (!find(name).facts.bmc) throw new UnsupportedError(name, "power", "it has no BMC in the inventory");

@@ -162,8 +162,10 @@ export interface HostFaults {
   kubeletAnswers: boolean;
   /** Lightsout has no route to the machine. The cluster and the BMC are not affected. */
   isUnrouted?: boolean;
-  /** Volumes stay attached in spite of the out-of-service taint. */
+  /** Volumes stay attached in spite of a drain or the out-of-service taint: their detach begins, but does not finish. */
   volumesStuck: boolean;
+  /** Kubernetes does not even begin to detach the volumes, as when its controller manager is down. */
+  detachNeverBegins?: boolean;
   /** The machine's power draw while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */
   watts: { standby: number; idle: number; busy: number };
 }
@@ -203,7 +205,7 @@ export interface FakePod {
   readonly namespace?: string;
   readonly owner?: string;
   readonly daemonSet?: boolean;
-  /** The pod of a DaemonSet is not Ready although its Node is. */
+  /** The pod is not Ready although its Node is. */
   readonly notReady?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";

@@ -198,11 +198,17 @@ export const isEvictedByTaint = ({ node }: FakeMachine, pod: FakePod): boolean =
 export const staysAttached = ({ pods }: FakeMachine, volume: string): boolean =>
   pods.some((pod) => outlastsTaint(pod) && pod.volumes?.includes(volume));
 
+export const canDetach = ({ host }: FakeMachine): boolean => !host.volumesStuck && !host.detachNeverBegins;
+
+/** Whether the detach of a volume has begun and is stuck. A healthy detach takes no time once it has begun. */
+export const isDetaching = ({ host, pods }: FakeMachine, volume: string): boolean =>
+  host.volumesStuck && !host.detachNeverBegins && !pods.some((pod) => pod.volumes?.includes(volume));
+
 /** Removes the pods and volumes of a silent machine that has the out-of-service taint, as Kubernetes does. */
 export function forceDetach(machine: FakeMachine, now: number): void {
   const { taintedAt } = machine.node;
   if (taintedAt === undefined) return;
   if (now >= taintedAt + podsGoneMs) machine.pods = machine.pods.filter(outlastsTaint);
-  if (now >= taintedAt + detachMs && !machine.host.volumesStuck)
+  if (now >= taintedAt + detachMs && canDetach(machine))
     machine.volumes = machine.volumes.filter((volume) => staysAttached(machine, volume));
 }

@@ -18,6 +18,7 @@ const kept = <Value>(old: Value | undefined, next: Value): Value => (old && isDe
 
 /** The scheduling port for simulated machines, and the workloads that it sees. Nodes have 32 cores, 128 GiB and no ResourceSlices. */
 export function createFakeScheduling(options: { clock: Clock; machines: readonly FakeMachine[]; api: FakeApi }): {
+  pendingPods(): readonly FakePod[];
   scheduling: Scheduling;
   workloads: FakeWorkloads;
 } {
@@ -178,7 +179,11 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       return scheduler.podsOf(name).flatMap((pod) => machines.find(({ pods }) => pods.includes(pod))?.name ?? []);
     },
   };
-  return { scheduling, workloads };
+  return {
+    pendingPods: scheduler.pending,
+    scheduling,
+    workloads,
+  };
 }
 
 /** Returns a function that says whether anything that scheduling depends on has changed. It runs at every tick, so it copies nothing. */

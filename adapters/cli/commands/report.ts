@@ -21,7 +21,7 @@ export function reportCommand(program: Command, shell: Shell): void {
       shell.action(async (options: Record<string, string>) => {
         const query = new URLSearchParams({ ...(!shell.json && { limit: "15" }), ...options });
         const answer = await shell.client.get<OutageReport>(`/v1/report?${query}`);
-        shell.show(answer, () => [...summaryLines(answer), ...tables(answer)]);
+        shell.show(answer, () => [...summaryLines(answer), ...tables(answer), ...downtimeLines(answer)]);
         return "ok";
       }),
     );
@@ -95,4 +95,15 @@ function tables({ causes, machines, outages, pools, total }: OutageReport): Line
     ...(outages.length > 0 ? ["", ...table(["START", "MACHINE", "DURATION", "ENDED BY", "CAUSE"], outages.map(outageCells))] : []),
     ...more(total.unplannedOutages + total.plannedOutages - outages.length),
   ];
+}
+
+const maxDowntimes = 10;
+
+function downtimeLines({ outages }: OutageReport): Line[] {
+  return outages.flatMap(({ downtimes = [], machine, start }) => {
+    if (downtimes.length === 0) return [];
+    const lines = downtimes.slice(0, maxDowntimes).map(({ text }) => `  ${text}`);
+    const more = downtimes.length > maxDowntimes ? [paint("dim", `  ${downtimes.length - maxDowntimes} more: use --json`)] : [];
+    return ["", `Workloads of ${machine} in the outage of ${start}:`, ...lines, ...more];
+  });
 }

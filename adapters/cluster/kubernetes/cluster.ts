@@ -10,6 +10,7 @@ import { createJobs } from "./checks/jobs.ts";
 import { createKubeClient } from "./client.ts";
 import { readClockOffset } from "./clock-offset.ts";
 import { readComponents, readVersion } from "./components.ts";
+import { waitForDetach } from "./detach.ts";
 import { drain, evict, previewDrain } from "./drain.ts";
 import { refusal } from "./failures.ts";
 import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
@@ -23,6 +24,7 @@ import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
+import { readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
 import { readServices } from "./services.ts";
@@ -88,6 +90,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
   const { request = 10_000, nodeIdle = 90_000, leaseIdle = 30_000, maxBackoff = 15_000, debounce = 100, drainEvery = 5000 } = timeouts;
   const client = createKubeClient({ kubeconfig, clock, timeoutMs: request });
   const access: NodeAccess = { client, site, nodeOf };
+  const volumes = createAttachments(access, clock);
   const stops = new Set<() => Promise<void>>();
   let seen: Picture | undefined;
 
@@ -120,14 +123,20 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     },
     cordon: (machine, by, signal) => cordon(access, machine, by, signal),
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
-    drain: (machine, asked, signal) => drain(access, machine, { ...asked, clock: runtimeClock, everyMs: drainEvery, signal }),
+    async drain(machine, asked, signal) {
+      const pace = { clock: runtimeClock, everyMs: drainEvery, signal };
+      const report = await drain(access, machine, { ...asked, ...pace });
+      if (asked.detachMs && !report.undecided) await waitForDetach(access, machine, { ...pace, ...volumes, withinMs: asked.detachMs });
+      return report;
+    },
     previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
     missingForOwners: (signal) => missingForOwners(client, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
-    ...createAttachments(access, clock),
+    replicaStates: (scope, signal) => readReplicas(access, scope, signal),
+    ...volumes,
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     removeTerminatingPods: (machine, proof, signal) => removeTerminatingPods(access, machine, proof, signal),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),

@@ -52,7 +52,17 @@ export async function listPods({ client, nodeOf }: NodeAccess, machine: string, 
   return (await client.list({ target: machine, signal, path: `/api/v1/pods?${query}`, operation: "list pods" })).items;
 }
 
-const listVolumes = async ({ client }: NodeAccess, machine: string, signal?: AbortSignal) =>
+/** The pods of a namespace, as the API returns them. */
+export async function listPodsIn(
+  { client }: Pick<NodeAccess, "client">,
+  namespace: string,
+  signal?: AbortSignal,
+): Promise<readonly unknown[]> {
+  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
+  return (await client.list({ path, target: namespace, operation: "list pods", signal })).items;
+}
+
+export const listVolumes = async ({ client }: NodeAccess, machine: string, signal?: AbortSignal): Promise<readonly unknown[]> =>
   (await client.list({ target: machine, signal, path: "/api/v1/persistentvolumes", operation: "list persistent volumes" })).items;
 
 /** Counts the pods of workloads, with one request for each namespace. With `withoutNode`, only Ready pods on other Nodes. */
@@ -65,8 +75,7 @@ export async function countReplicas(
   const isWanted = (pod: unknown) => withoutNode === undefined || (field(pod, "spec", "nodeName") !== withoutNode && isReady(pod));
   const counts = new Map(workloads.map((workload) => [workload, 0]));
   for (const namespace of new Set(workloads.map((workload) => workload.split("/", 1)[0] ?? ""))) {
-    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
-    const { items: listed } = await client.list({ path, target: namespace, operation: "list pods", signal });
+    const listed = await listPodsIn({ client }, namespace, signal);
     for (const pod of listed.filter(isWanted).flatMap((one) => podRead(one, new Set()) ?? [])) {
       const count = counts.get(workloadOf(pod));
       if (count !== undefined && !pod.deleting && !pod.finished) counts.set(workloadOf(pod), count + 1);
@@ -128,7 +137,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   };
 }
 
-function readinessOf(pod: unknown): Pick<PodView, "ready" | "started" | "wasReady"> {
+export function readinessOf(pod: unknown): Pick<PodView, "ready" | "started" | "wasReady"> {
   const starts = items(field(pod, "status", "containerStatuses")).map((one) => textAt(one, "state", "running", "startedAt"));
   const started = starts.sort().at(-1);
   if (isReady(pod)) return { ready: true, ...(started && { started }) };
@@ -198,7 +207,7 @@ export function claims(pod: unknown): string[] {
   });
 }
 
-const claimOf = (volume: unknown) =>
+export const claimOf = (volume: unknown): string =>
   `${text(field(volume, "spec", "claimRef", "namespace"))}/${text(field(volume, "spec", "claimRef", "name"))}`;
 
 /** Whether the out-of-service taint never evicts the pod. Kubernetes uses the first toleration that matches. */

@@ -149,6 +149,7 @@ export const incident = component<Incident>()(
       closedAt: z.number().exactOptional(),
       silentSince: z.number().exactOptional().describe("the last sign of life, which starts the grace period"),
       announced: z.literal(true).exactOptional().describe("its Node had announced a shutdown"),
+      hasClaims: z.literal(true).exactOptional().describe("one of its workloads has a PersistentVolumeClaim"),
       lastLease: text.describe("the last lease renewal, if the machine was confirmed off while its Node was still Ready"),
       round: z.int(),
       bootID: text,

@@ -30,6 +30,14 @@ const availability = {
   savedKWh: z.number().optional(),
 };
 
+export const downtimes = rows({
+  workload: text,
+  ready: z.boolean(),
+  downMs: ms,
+  nodes: z.array(text).describe("where its pods became Ready"),
+  text: text.describe("the downtime as display text"),
+}).describe("the workloads that were Ready on the machine when it failed");
+
 const outages = rows({
   machine: text,
   start: timestamp,
@@ -51,6 +59,7 @@ const outages = rows({
   abandoned: z.literal(true).optional().describe("it ended because the machine was powered off or removed"),
   versions: z.strictObject({ os: text, kubelet: text }).describe("as the machine's Node reports them"),
   workloads: z.array(text),
+  downtimes: downtimes.optional(),
   // `line` and `signature` quote the kernel, so they never go to chat.
   evidence: z
     .strictObject({ source: text, line: text, signature: text.describe("the same for crashes of the same kind, on any machine") })

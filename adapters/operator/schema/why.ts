@@ -7,6 +7,7 @@ import { incident, ledgerEntry } from "./ledger.ts";
 import { drill, status, trusted, versions, way } from "./machine.ts";
 import { refusedBoot } from "./netboot.ts";
 import { readiness } from "./readiness.ts";
+import { downtimes } from "./report.ts";
 import { runSummary, story, timestamp, titled, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
@@ -59,6 +60,7 @@ export const why = named(
       status: status.exactOptional(),
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),
+      downtimes: downtimes.exactOptional(),
       lastCrash: crashSummary.exactOptional().describe("its last unplanned outage"),
       refusedBoots: z
         .array(refusedBoot)

@@ -110,6 +110,20 @@ export const runHelp = {
     steps: [step("Check the machine and the alert's rule", "lightsout why <machine>")],
     notes: ["The problem ends when the alert is resolved, or has not been sent for a day."],
   },
+  "workload-stuck": {
+    meaning:
+      "A workload was Ready on a machine that failed, and is still not Ready ten minutes after its pods were released. A running pod gets an hour.",
+    causes: "No Node has room, a volume cannot be detached or attached, or the container fails.",
+    steps: [
+      step("See what each workload of the machine is waiting for", "lightsout why <machine>"),
+      step("Fix the cause, or scale the workload down. The problem then ends by itself"),
+    ],
+  },
+  "second-writer": {
+    meaning: "A pod uses a ReadWriteOnce volume to which an unfenced machine may still be writing. This can corrupt the volume.",
+    causes: "The old pod was force-deleted, or the storage driver does not enforce ReadWriteOnce.",
+    steps: [step("Stop the old copy at once", "lightsout power off <machine> --fence"), step("Check the data on the volume")],
+  },
   "eviction-limit": {
     meaning:
       "The machine's pods were evicted early three times in 24 hours. Until the first of those is a day old, its pods wait for the recovery.",

@@ -24,6 +24,7 @@ export const controllerSources = [
   "outage-patterns",
   "sign-on",
   "static-pods",
+  "workloads",
 ] as const;
 
 /** A controller with the properties that the wiring reads when it starts a site. `runController` reads none of them. */

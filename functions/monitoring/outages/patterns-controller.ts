@@ -1,9 +1,10 @@
+import { stableWorkload } from "#adapters/cluster/port.ts";
 import { type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext, type SiteController } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { coverageKey, patternsRecord, readOutageLog } from "../../shared/records/outages.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
-import { countedOutages, findPatterns, ownOutages, sharedTraits, stableWorkload } from "./rules/patterns.ts";
+import { countedOutages, findPatterns, ownOutages, sharedTraits } from "./rules/patterns.ts";
 
 const maxStored = 100;
 const settleMs = 3 * 60_000;

@@ -1,5 +1,5 @@
 import { type OutageReport, type OutageRow, outageCauseText, type ReportQuery } from "#adapters/operator/port.ts";
-import { createPause, LightsoutError, listed, type RuntimeContext } from "#events";
+import { createPause, downtimeRows, LightsoutError, listed, type RuntimeContext } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { machineLogKey, machineLogs, type OutageLog, readOutageLog, readPatterns } from "../../shared/records/outages.ts";
 import type { OffPeriod, OutageRecord, Span } from "../../shared/rules/outage.ts";
@@ -108,6 +108,7 @@ function rowOf(outage: OutageRecord, now: number): OutageRow {
     abandoned: isAbandoned,
     versions,
     workloads,
+    downtimes: outage.downtimes && downtimeRows(outage.downtimes, now),
     evidence,
   };
 }

@@ -1,6 +1,7 @@
 import { type Cluster, hasEnded, workloadsOn } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type RuntimeContext, timeoutOn } from "#events";
+import { displacedRecord, type RuntimeContext, timeoutOn } from "#events";
+import { hasSecondWriter } from "../probes/displaced.ts";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;
@@ -13,7 +14,7 @@ const staleMs = 10 * 60_000;
  */
 export function createIsCovered(
   { cluster, inventory }: { readonly cluster: Cluster; readonly inventory: Inventory },
-  { clock, incidents }: Pick<RuntimeContext, "clock" | "incidents">,
+  { clock, incidents, store }: Pick<RuntimeContext, "clock" | "incidents" | "store">,
 ): (machine: string) => Promise<boolean> {
   const answers = new Map<string, { readonly at: number; readonly covered: boolean }>();
   async function ask(machine: string): Promise<boolean> {
@@ -24,7 +25,9 @@ export function createIsCovered(
     const incident = await incidents.of(machine);
     const workloads = [...workloadsOn(pods).workloads, ...((incident?.state === "open" && incident.workloads) || [])];
     const replicas = await cluster.replicas(workloads, signal, { readyWithout: machine });
-    return workloads.every((workload) => (replicas.get(workload) ?? 0) > 0);
+    if (!workloads.every((workload) => (replicas.get(workload) ?? 0) > 0)) return false;
+    // A pod that shares a volume with the unfenced machine is a danger, not a cover.
+    return !(await hasSecondWriter(await displacedRecord.get(store, machine), cluster, signal));
   }
   return async (machine) => {
     if (!inventory.has(machine)) return false;

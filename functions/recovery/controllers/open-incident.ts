@@ -1,5 +1,6 @@
 import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
-import { humanDuration, type Incident, onDeviceFailure, type RuntimeContext } from "#events";
+import { humanDuration, type Incident, onDeviceFailure, type RuntimeContext, timeoutOn } from "#events";
+import { lostReplicasMs, noteDisplaced, readLostReplicas } from "../../shared/fleet/displaced.ts";
 import { isDownInBlackout } from "../../shared/records/blackout.ts";
 
 /** What this process has last seen of a machine. */
@@ -31,17 +32,23 @@ export async function openIncident(
   { cluster, runtime: { clock, incidents, store } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
 ): Promise<Incident> {
   const { doubt, switchedAt = "" } = known;
-  const pods = await cluster.pods(machine).catch(onDeviceFailure([]));
+  const [pods, replicas] = await Promise.all([
+    cluster.pods(machine).catch(onDeviceFailure([])),
+    readLostReplicas(machine, cluster, timeoutOn(clock, lostReplicasMs)),
+  ]);
   const now = clock.now();
   const silentMs = Math.round(clock.mono() - renewedAt);
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
   const state = lastLease === undefined ? "Unknown" : "powered off";
   const reason = `Node ${node.name} is ${state} and has not renewed its lease for ${humanDuration(silentMs)}`;
+  // A failure here must not keep the incident from opening. The fence notes the workloads again.
+  await noteDisplaced(store, { machine, node, replicas, since: now - silentMs }, now).catch(() => undefined);
   return incidents.open(machine, reason, now, {
     bootID: node.bootID,
     healthyAt,
     silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, Date.parse(switchedAt) || 0)),
     ...workloadsOn(pods),
+    ...(replicas.some(({ claims }) => claims.length > 0) && { hasClaims: true }),
     ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
     // No workload has caused a blackout.
     ...((await isDownInBlackout(store, machine, now)) && { suspects: [], newcomers: [] }),

@@ -1,4 +1,5 @@
 import { type EventStore, isDistrusted, machineRecord, powerRecord, singleRecord } from "#events";
+import { type LostReplicas, noteDisplaced } from "./displaced.ts";
 
 /** The records that outlast the run that fenced a machine. */
 export interface Fences {
@@ -9,6 +10,10 @@ export interface Fences {
   /** Notes that Ceph may have blocklisted the machine just now. */
   noteBlocklisted(machine: string): Promise<void>;
   isBlocklisted(machine: string): Promise<boolean>;
+  /** Whether any fence of the machine has involved Ceph's blocklist. */
+  wasBlocklisted(machine: string): Promise<boolean>;
+  /** Starts following the workloads of a machine that was fenced just now. */
+  noteDisplaced(lost: LostReplicas): Promise<void>;
   /** Records the site's latest failure to set the out-of-service taint. `undefined`: a taint has succeeded since. */
   setFailedTaint(failed: Omit<FailedTaint, "at"> | undefined): Promise<void>;
 }
@@ -52,6 +57,8 @@ export function createFences(store: EventStore, now: () => number): Fences {
       const noted = await blocklistRecord.get(store, machine);
       return noted !== undefined && Math.abs(now() - noted.at) < cephBlocklistMs;
     },
+    wasBlocklisted: async (machine) => (await blocklistRecord.get(store, machine)) !== undefined,
+    noteDisplaced: (lost) => noteDisplaced(store, { ...lost, isFenced: true }, now()),
     async setFailedTaint(failed) {
       await failedTaintRecord.change(store, (known) => (failed ? { ...failed, at: now() } : known && null));
     },

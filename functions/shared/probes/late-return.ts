@@ -18,7 +18,7 @@ export const isReporting = (node: NodeView | undefined): node is NodeView => nod
 export async function whyNotReturned(
   { bootBefore, machine, systemBefore }: NotedBefore,
   node: NodeView | undefined,
-  ports: Pick<Ports, "inventory" | "cluster">,
+  ports: Pick<Ports, "inventory" | "cluster" | "restrictions">,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   if (!isReporting(node)) return "its kubelet is not reporting";
@@ -27,6 +27,9 @@ export async function whyNotReturned(
   if (node.bootID === bootBefore)
     return "its boot id has not changed, so it was never off. Check its volumes, and that its BMC belongs to it";
   if (systemBefore !== null && node.osImage !== systemBefore) return `it runs ${node.osImage} instead of ${systemBefore}`;
-  const left = node.outOfService ? await notYetEvicted(machine, ports, signal) : [];
+  if (!node.outOfService) return undefined;
+  // Only Ceph's fencing needs the taint for a detach that has begun. Any other driver may need this Node to finish the detach.
+  const exceptDetaching = !(await ports.restrictions.fences?.wasBlocklisted?.(machine));
+  const left = await notYetEvicted(machine, ports, signal, { exceptDetaching });
   return left.length > 0 ? `its Node still has ${listed(left)}` : undefined;
 }

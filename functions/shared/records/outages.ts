@@ -1,5 +1,15 @@
 import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
-import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext, singleRecord } from "#events";
+import {
+  createRecords,
+  type Downtime,
+  type EventStore,
+  encodeToken,
+  isSameJson,
+  present,
+  type Records,
+  type RuntimeContext,
+  singleRecord,
+} from "#events";
 import type { Coverage, MachineLog, OutageRecord } from "../rules/outage.ts";
 
 // The outage log has its own bucket, because controllers scan the whole bucket `seen`.
@@ -41,6 +51,32 @@ export async function readOutageLog({ picture }: Pick<RuntimeContext, "picture">
 export async function attachEvidence(store: Store, outage: OutageId, { line, signature, source }: CrashEvidence): Promise<void> {
   const evidence = { source: source.slice(0, 40), line: line.slice(0, 300), signature: signature.slice(0, 200) };
   await outageRecords(store).change(outageKey(outage), (known) => known && { ...known, evidence });
+}
+
+/** An outage and its workloads date the same loss from different observations. */
+const sameLossMs = 2 * 60_000;
+/** A workload may stay down while its old machine fails again, so the newest outage is not always the right one. */
+const searchedOutages = 10;
+
+/** Adds the downtimes of workloads to the outages in which they began, open or ended. */
+export async function attachDowntimes(store: Store, machine: string, all: readonly Downtime[]): Promise<void> {
+  const newest = (await machineLogs(store).get(machineLogKey(machine)))?.value.next ?? 0;
+  let left = all.map(
+    ({ endedAt, isPartial, nodes, since, why, workload }): Downtime => ({
+      workload,
+      since,
+      ...present({ endedAt, isPartial, nodes, why }),
+    }),
+  );
+  for (let number = newest; number > Math.max(0, newest - searchedOutages) && left.length > 0; number -= 1) {
+    const outage = await outageRecords(store).change(outageKey({ machine, number }), (known) => {
+      const own = left.filter(({ since }) => known && since >= known.start - sameLossMs && since <= (known.end ?? since));
+      if (!known || own.length === 0) return undefined;
+      const downtimes = [...new Map([...(known.downtimes ?? []), ...own].map((one) => [one.workload, one])).values()];
+      return isSameJson(downtimes, known.downtimes) ? undefined : { ...known, downtimes };
+    });
+    if (outage) left = left.filter(({ since }) => since < outage.start - sameLossMs);
+  }
 }
 
 /** The outages that are open, or have ended recently. */

@@ -1,7 +1,7 @@
 // The records of the outage log. Times are milliseconds since the epoch.
 
 import type { CrashEvidence, NodeVersions, OutageCause, OutageEnder } from "#adapters/operator/port.ts";
-import { dayMs } from "#events";
+import { type Downtime, dayMs } from "#events";
 
 /** How long an outage is kept after its end. */
 export const retentionMs = 90 * dayMs;
@@ -39,6 +39,7 @@ export interface OutageRecord {
   /** `namespace/Kind/name`. Suspects use GPUs, have access to the host, or are pinned to the machine. */
   readonly workloads: readonly string[];
   readonly suspects: readonly string[];
+  readonly downtimes?: readonly Downtime[] | undefined;
   /** The finished waits for an operator. `waitingSince` is the start of the current wait. */
   readonly waits?: readonly Span[] | undefined;
   readonly waitingSince?: number | undefined;

@@ -92,8 +92,10 @@ type Drained = {
 };
 
 /** The first drain gives the pods ten minutes. Later drains are short, because each counts against the run's timeout. */
-const firstDrain = { deadlineMs: 600_000, timeout: "11m" } as const;
-const laterDrain = { deadlineMs: 120_000, timeout: "3m" } as const;
+const firstDrain = { deadlineMs: 600_000, timeout: "12m" } as const;
+const laterDrain = { deadlineMs: 120_000, timeout: "4m" } as const;
+/** A drain continues after this time even if volumes are still attached. Otherwise a broken storage driver would stop every rollout. */
+const detachMs = 60_000;
 
 /**
  * After this many repeated drains in a row that do not reduce the remaining pods, the approval request stays open until an operator
@@ -135,7 +137,7 @@ function evict(
   ports: Serving,
 ): Promise<Drained> {
   const work = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>): Promise<Drained> => {
-    const report = await ports.cluster.drain(machine, { deadlineMs, onBlocked }, signal);
+    const report = await ports.cluster.drain(machine, { deadlineMs, detachMs, onBlocked }, signal);
     const { budgets, evicted, irreplaceable, left, undecided } = report;
     // An operator cannot be asked about a pod until the API has checked its disruption budget. This error makes the step wait for the API,
     // and drain again.

@@ -19,8 +19,14 @@ export async function fenceAndLeaveOff(machine: string, step: Step, ports: Ports
     attempts: outageAttempts,
     planned: [],
   });
-  if (kept.length === 0) return "its pods and volumes are released";
-  if (step.left("out-of-service-taint")) return `it is fenced, but Kubernetes has not removed ${listed(kept)} yet`;
+  const released = "its pods and volumes are released";
+  if (kept.length === 0) return released;
+  if (step.left("out-of-service-taint")) {
+    // The fence waits only until each detach has begun.
+    const areGone = async (signal: AbortSignal): Promise<boolean> => (await notYetEvicted(machine, ports, signal)).length === 0;
+    const isReleased = await step.until("its pods and volumes are gone", areGone, { every: "2s", within: "1m", countsOutages: true });
+    return isReleased ? released : `it is fenced, but Kubernetes has not removed ${listed(kept)} yet`;
+  }
   const why = isProven ? "the out-of-service taint could not be set" : "nothing confirms that it is off";
   const attest = isProven ? "" : `If you see that it is off: lightsout attest ${machine} off --reason "I saw it off". Then `;
   throw new TerminalError(`${machine} keeps ${listed(kept)}, because ${why}`, {

@@ -1,5 +1,6 @@
 import type { PodRemoval } from "#adapters/cluster/port.ts";
 import { type Duration, explain, ignoreDeviceFailure, onDeviceFailure, type Permit, type Step, TerminalError, withTimeout } from "#events";
+import { lostReplicasMs, readLostReplicas } from "../fleet/displaced.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
@@ -14,7 +15,7 @@ const requestsMs = 20_000;
 /** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
 export class StartedWhileFencedError extends TerminalError {}
 
-/** Taints a machine that is proven off, removes its pods, and waits for a limited time until its volumes are detached. */
+/** Taints a machine that is proven off, removes its pods, and waits for a limited time until Kubernetes detaches its volumes. */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const { cluster, restrictions } = ports;
   // Check before the taint, which removes the pods and attachments that show the use of Ceph. Failures are ignored, because an unreachable
@@ -30,7 +31,7 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   if (result === "left-undone") return;
   if (usesCeph) await noteBlocklisted("note Ceph's blocklist");
   await removePods(machine, step, ports);
-  const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
+  const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, usesCeph, ports, signal), {
     every: "2s",
     within: "6m",
     countsOutages: true,
@@ -116,13 +117,18 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
       : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
   },
   async perform(permit: Permit): Promise<string> {
-    const node = await ports.cluster.node(machine, permit.signal);
+    const [node, replicas] = await Promise.all([
+      ports.cluster.node(machine, permit.signal),
+      readLostReplicas(machine, ports.cluster, withTimeout(permit.signal, lostReplicasMs)),
+    ]);
     const answer = await ports.cluster.taintOutOfService(machine, permit, async () => {
       await mustBeOffAndUnreported(machine, ports, permit.signal);
       if (node?.bootID) await ports.restrictions?.fences?.noteFenced?.(machine, { run: permit.run, bootId: node.bootID });
     });
     // If this fails, the old report only stays until it expires.
     await ports.restrictions?.fences?.setFailedTaint(undefined).catch(() => undefined);
+    // The taint is set, so a failure of the store must not fail the action. That failure is reported separately.
+    if (node) await ports.restrictions?.fences?.noteDisplaced?.({ machine, node, replicas }).catch(() => undefined);
     return answer;
   },
   ...clusterWriteTimes,
@@ -138,7 +144,13 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
 });
 
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
-async function detached(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
+async function detached(
+  machine: string,
+  usesCeph: boolean,
+  ports: PowerCutPorts,
+  signal: AbortSignal,
+): Promise<"gone" | "reads on" | undefined> {
   if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
-  return (await notYetEvicted(machine, ports, signal)).length === 0 ? "gone" : undefined;
+  // A detach that has begun finishes without the taint, and may need a pod that only this machine can run. But ceph-csi reads the taint.
+  return (await notYetEvicted(machine, ports, signal, { exceptDetaching: !usesCeph })).length === 0 ? "gone" : undefined;
 }

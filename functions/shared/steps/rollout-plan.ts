@@ -139,8 +139,10 @@ async function limitsOf(machines: readonly Machine[], { policy, storage }: Ports
     const count = countOf(policy.upgrade.pools?.get(group)?.maxUnavailable ?? policy.upgrade.maxUnavailable ?? 1, some.length);
     return count > 1 ? [[group, count] as const] : [];
   });
-  // Replicated storage tolerates only one missing machine at a time, so the higher limits apply only if the cluster has none.
-  return limits.length > 0 && (await storage.health(signal)).none ? Object.fromEntries(limits) : undefined;
+  if (limits.length === 0) return undefined;
+  // Ceph and Longhorn tolerate only one missing machine at a time. For storage that Lightsout cannot check, the site's own limit decides.
+  const { none, unchecked } = await storage.health(signal);
+  return none || unchecked ? Object.fromEntries(limits) : undefined;
 }
 
 /** Why the machine is taken down only if a person repeats its name to confirm. */

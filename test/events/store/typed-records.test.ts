@@ -35,6 +35,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/checks.* checksRecord",
     "seen/control-plane-node.* lastNodeRecord",
     "seen/control-plane.etcd etcdRecord (heartbeat)",
+    "seen/displaced.* displacedRecord",
     "seen/drift.compared comparedRecord",
     "seen/evictions.* evictionRecord",
     "seen/executing.* executing (heartbeat)",

@@ -143,12 +143,12 @@ test("a lost machine is taken over from its recovery, with the marks that the re
   const rig = await cluster({ functions: [rebuild, nodeLost] });
   rig.box.hang();
   rig.box.volumes = ["pvc-1"];
-  rig.box.host.volumesStuck = true;
+  rig.box.host.detachNeverBegins = true;
   await rig.clock.sleep(60_000);
   await seenToGo(rig);
   const recovery = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   await rig.until("it is fenced", () => rig.box.node.taintedAt !== undefined);
-  rig.box.host.volumesStuck = false;
+  rig.box.host.detachNeverBegins = false;
   // It is started once more before it is wiped, so that its disks can be read.
   const { status } = await rebuilt(rig);
   expect(await rig.ended(recovery)).toBe("superseded");

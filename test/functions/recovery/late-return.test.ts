@@ -74,7 +74,7 @@ const obstacles: Record<string, Obstacle> = {
   "Node gpu-02 reports uuid": (box) => setting(box.node, "systemUUID", "4c4c4544-0033-4a10-8051-c7c04f5a3299"),
   "Node gpu-02 is annotated": (box) => setting(box.node, "hold", { reason: "fans" }),
   "its Node still has volume pvc-1": (box) => {
-    box.host.volumesStuck = true;
+    box.host.detachNeverBegins = true;
     return setting(box, "volumes", ["pvc-1"]);
   },
   "its Node still has pod default/db-0": (box) => {
@@ -162,7 +162,7 @@ test("a machine that is lost again is no longer described as back", async () => 
 
 test.each(["cordon", "taint"] as const)("a machine that returns after its recovery was cancelled at its %s serves again", async (mark) => {
   const { box, plugIn, rig } = await start();
-  box.host.volumesStuck = true;
+  box.host.detachNeverBegins = true;
   const { cordon } = rig.ports.cluster;
   rig.ports.cluster.cordon = async (...given) => {
     const whose = await cordon(...given);

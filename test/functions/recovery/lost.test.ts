@@ -397,7 +397,7 @@ test("a machine that is switched on while it is tainted: the taint is removed an
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];
-  box.host.volumesStuck = true;
+  box.host.detachNeverBegins = true;
   const run = await lost(rig);
   await rig.until("it is tainted", () => box.did.taint === 1);
   box.press("on", 20_000);
@@ -423,7 +423,7 @@ test("volumes that are never detached: the wait ends after a time limit, and the
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];
-  box.host.volumesStuck = true;
+  box.host.detachNeverBegins = true;
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("ok");
   const [off, on] = box.writes;

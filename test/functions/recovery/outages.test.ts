@@ -38,7 +38,7 @@ test("the cluster's API stops answering while the machine is tainted: the machin
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];
-  box.host.volumesStuck = true;
+  box.host.detachNeverBegins = true;
   const run = await lost(rig);
   await rig.until("it is tainted", () => box.did.taint === 1);
   rig.world.api.reachable = false;

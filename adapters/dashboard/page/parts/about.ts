@@ -56,6 +56,7 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
     confirmedOff: why?.attested,
     pendingCleanup: left,
     lastCrash: why?.lastCrash?.line && `${why.lastCrash.line}, ${age(Date.parse(why.lastCrash.start))} ago`,
+    workloadDowntime: why?.downtimes?.map(({ text }) => text),
     refusedBoots: why?.refusedBoots,
   };
   const link = (label: string, content: View) =>

@@ -139,6 +139,10 @@ function outageLine(outage: OutageRow): Line {
     subject: machine,
     what: planned ? `planned: ${summary}` : summary,
     to: run ? toRun(run) : toMachine(machine),
-    below: [facts, evidence && html`<div><code>${evidence.line}</code></div>`],
+    below: [
+      facts,
+      evidence && html`<div><code>${evidence.line}</code></div>`,
+      outage.downtimes?.map(({ text }) => html`<div>${text}</div>`),
+    ],
   };
 }

@@ -1,3 +1,4 @@
+import { stableWorkload } from "#adapters/cluster/port.ts";
 import type { OutageCause, OutagePattern } from "#adapters/operator/port.ts";
 import { dayMs } from "#events";
 import type { MachineLog, OutageRecord } from "../../../shared/rules/outage.ts";
@@ -48,10 +49,6 @@ export function ownOutages(counted: readonly OutageRecord[]): OutageRecord[] {
   // Crash evidence shows that the network was not the cause.
   return counted.filter((one) => one.evidence !== undefined || !(one.inStorm || cutOff.has(one)));
 }
-
-/** A workload's name without its generated suffix. Each release of a Deployment and each run of a CronJob gives its pods a new owner. */
-export const stableWorkload = (name: string): string =>
-  name.replace(/\/ReplicaSet\/(.+)-[b-df-hj-np-tv-xz24-9]{6,10}$/, "/Deployment/$1").replace(/\/Job\/(.+)-[2-4]\d{7}$/, "/CronJob/$1");
 
 const versionName = (part: "os" | "kubelet", version: string): string => (part === "os" ? version : `kubelet ${version}`);
 

@@ -1,7 +1,18 @@
 import { hasEvictionCordon, isShuttingDown, type NodeView } from "#adapters/cluster/port.ts";
-import { type BaseContext, cached, createStorms, ignoreDeviceFailure, isBuiltinThat, isRecovery, minuteMs, personText } from "#events";
+import {
+  type BaseContext,
+  cached,
+  createStorms,
+  ignoreDeviceFailure,
+  isBuiltinThat,
+  isRecovery,
+  minuteMs,
+  personText,
+  timeoutOn,
+} from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
+import { lostReplicasMs, noteDisplaced, readLostReplicas } from "../../../shared/fleet/displaced.ts";
 import { leftAlone, trustNow } from "../../../shared/fleet/restrictions.ts";
 import { isOnTrial } from "../../../shared/fleet/trials.ts";
 import type { Evictions } from "../../../shared/ports/evictions.ts";
@@ -104,6 +115,9 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
           ? undefined
           : { machine, evictions: [...evictions, { at, lease, failedAt, workloads }].slice(-maxPerDay) },
       );
+      const facts = inventory.machine(machine);
+      const replicas = await readLostReplicas(machine, cluster, timeoutOn(clock, lostReplicasMs));
+      await noteDisplaced(store, { machine, node: { name: facts.node, leaseRenewed: lease }, replicas, since: failedAt }, at);
     },
     async whyCordonStays(machine, node) {
       if (!node || !hasEvictionCordon(node, site)) return "it has no cordon of an early eviction";

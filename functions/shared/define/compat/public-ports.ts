@@ -17,7 +17,7 @@ import type { Shed } from "../../fleet/shed.ts";
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
-    | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict"> {
+    | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
@@ -32,7 +32,7 @@ interface PublicTalosMachines extends Omit<TalosMachines, "of"> {
 
 interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences">, "endCorrectableQuarantine" | "endQuarantineOf"
     | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn"> {
-  readonly fences?: Optional<Fences, "noteFenced" | "distrusts">;
+  readonly fences?: Optional<Fences, "noteFenced" | "distrusts" | "noteDisplaced" | "wasBlocklisted">;
 }
 
 /** The ports that have gained members since their first release. */
@@ -44,7 +44,7 @@ export interface ExtendedPorts {
   readonly configs: Optional<MachineConfigs, "versions" | "digests" | "duplicates" | "virtualAddresses" | "undeclared"
     | "replacedSettings" | "baseChangedAt" | "compare" | "effects" | "sealsToTpm" | "needsOfState" | "redact" | "fingerprint"
     | "kubernetesPatch">;
-  readonly storage: Optional<Storage, "lostWithNode" | "removalEffects" | "devices">;
+  readonly storage: Optional<Storage, "lostWithNode" | "removalEffects" | "devices" | "wipeWarning">;
   readonly kubeconfig: Optional<Kubeconfig, "isMissing">;
   readonly childRuns: Optional<ChildRuns, "endsWithTimeout">;
   readonly shed: Optional<Shed, "whyNoColdStart">;

@@ -71,7 +71,7 @@ async function fenced() {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];
-  box.host.volumesStuck = true;
+  box.host.detachNeverBegins = true;
   const recovery = await lost(rig);
   await rig.until("it is fenced", () => box.node.taintedAt !== undefined);
   return { box, recovery, rig };
@@ -82,7 +82,7 @@ test("a power-off during a recovery leaves the machine off without a quarantine,
   expect((await order(rig, "off", { hard: true })).status).toBe("ok");
   expect(await rig.ended(recovery)).toBe("superseded");
   expect(await marksOn(rig)).toEqual({ left: ["cordon", "out-of-service-taint"], quarantine: undefined, told: [] });
-  box.host.volumesStuck = false;
+  box.host.detachNeverBegins = false;
   expect((await order(rig, "on")).status).toBe("ok");
   expect(box.node).toMatchObject({ unschedulable: false, taintedAt: undefined });
   expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });

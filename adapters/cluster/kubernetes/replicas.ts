@@ -1,0 +1,57 @@
+import { type Replica, workloadOf } from "../port.ts";
+import { field, items, text, textAt } from "./json.ts";
+import type { NodeAccess } from "./nodes.ts";
+import { claims, listPods, listPodsIn, podRead, readinessOf } from "./pods.ts";
+
+/** The replicas on a machine or in a namespace, with one request. */
+export async function readReplicas(
+  access: NodeAccess,
+  scope: { readonly machine: string } | { readonly namespace: string },
+  signal?: AbortSignal,
+): Promise<Replica[]> {
+  const listed = "machine" in scope ? await listPods(access, scope.machine, signal) : await listPodsIn(access, scope.namespace, signal);
+  return listed.flatMap((pod) => replicaOf(pod) ?? []);
+}
+
+const timeOf = (value: unknown): number | undefined => Date.parse(text(value) ?? "") || undefined;
+const conditionOf = (pod: unknown, type: string): unknown =>
+  items(field(pod, "status", "conditions")).find((one) => field(one, "type") === type);
+
+function replicaOf(pod: unknown): Replica | undefined {
+  const read = podRead(pod, new Set());
+  if (!read?.owner || read.daemonSet || read.mirror || read.ofMachine || read.expendable) return undefined;
+  if (read.owner.startsWith("Job/") || (read.finished && !read.deleting)) return undefined;
+  const containers = ["initContainerStatuses", "containerStatuses"].flatMap((key) => items(field(pod, "status", key)));
+  const { ready = false, wasReady = ready } = readinessOf(pod);
+  const error = whyUnscheduled(pod) ?? containers.map(whyNotRunning).find(Boolean);
+  return {
+    uid: read.uid,
+    name: read.name,
+    workload: workloadOf(read),
+    node: text(field(pod, "spec", "nodeName")),
+    createdAt: timeOf(field(pod, "metadata", "creationTimestamp")),
+    readyAt: timeOf(field(conditionOf(pod, "Ready"), "lastTransitionTime")),
+    isReady: ready,
+    wasReady,
+    isRunning: containers.some((one) => field(one, "state", "running") !== undefined),
+    isDeleting: read.deleting === true,
+    error,
+    claims: claims(pod).map((claim) => `${read.namespace}/${claim}`),
+  };
+}
+
+const reasonOf = (state: unknown): string => [textAt(state, "reason"), textAt(state, "message")].filter(Boolean).join(": ");
+
+function whyUnscheduled(pod: unknown): string | undefined {
+  const scheduled = conditionOf(pod, "PodScheduled");
+  return field(scheduled, "status") === "False" ? reasonOf(scheduled) || undefined : undefined;
+}
+
+function whyNotRunning(container: unknown): string | undefined {
+  const name = textAt(container, "name");
+  const exitCode = field(container, "state", "terminated", "exitCode");
+  if (exitCode) return `container ${name} exited with code ${exitCode}`;
+  const waiting = field(container, "state", "waiting");
+  const isOrdinary = ["", "ContainerCreating", "PodInitializing"].includes(textAt(waiting, "reason"));
+  return isOrdinary ? undefined : `container ${name}: ${reasonOf(waiting)}`;
+}

@@ -1,0 +1,87 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import {
+  bucketCopy,
+  type Displaced,
+  type DisplacedWorkload,
+  displacedRecord,
+  isSameJson,
+  minuteMs,
+  type RuntimeContext,
+  recordChanges,
+  resyncMs,
+  type SiteController,
+  withRest,
+} from "#events";
+import type { Ports } from "../../../shared/define/define.ts";
+import { attachDowntimes } from "../../../shared/records/outages.ts";
+import { isStale } from "../../../shared/rules/recovery/evidence.ts";
+import { createWorkloadReader, type WorkloadReader } from "../../probes/displaced.ts";
+import { isFollowed, nextDisplaced, stuckAfterMs } from "../../rules/displaced.ts";
+import { findWorkloadProblems } from "./problems.ts";
+
+/** The interval in the first minutes after a loss or a fence, so that the final message of the recovery is current. */
+const earlyMs = 15_000;
+
+interface Readings {
+  readonly read: WorkloadReader;
+  readonly nodes: ReadonlyMap<string, NodeView>;
+  readonly lostCounts: ReadonlyMap<string, number>;
+}
+
+function countLostPods(records: readonly Displaced[]): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const { pods, workload } of records.flatMap(({ workloads }) => workloads.filter(isFollowed)))
+    counts.set(workload, (counts.get(workload) ?? 0) + pods.length);
+  return counts;
+}
+
+/** Follows the workloads of lost machines until they are Ready again. Without such workloads, it sends no request and writes nothing. */
+export function workloadsController(runtime: RuntimeContext, { cluster, inventory }: Pick<Ports, "cluster" | "inventory">): SiteController {
+  const { clock, picture, store } = runtime;
+  const readRecords = async (): Promise<Displaced[]> => displacedRecord.allIn(await bucketCopy(picture, "seen"));
+  const isRecent = ({ notedAt }: Displaced): boolean => Math.abs(clock.now() - notedAt) < stuckAfterMs;
+  // A recent record is visited even if its workloads are back, because an early eviction can be over before the outage is logged.
+  const isDue = (record: Displaced): boolean => record.workloads.some(isFollowed) || isRecent(record) || !inventory.has(record.machine);
+
+  async function follow(record: Displaced, { lostCounts, nodes, read }: Readings): Promise<void> {
+    const { machine } = record;
+    const node = nodes.get(record.node);
+    const isMachineBack = node?.ready === "true" && !node.outOfService && !isStale(node, { lastLease: record.lease });
+    const isSafe = record.isSafe || isMachineBack || !node || node.outOfService;
+    const workloads: DisplacedWorkload[] = [];
+    for (const known of record.workloads) {
+      const facts = { node: record.node, isMachineBack, isSafe, lostCount: lostCounts.get(known.workload) ?? 0 };
+      workloads.push(isFollowed(known) ? nextDisplaced(known, { ...facts, ...(await read(known)), now: clock.now() }) : known);
+    }
+    await attachDowntimes(store, machine, workloads);
+    const next = inventory.has(machine) || workloads.some(isFollowed) ? { ...record, isSafe, workloads } : null;
+    if (!isSameJson(next, record))
+      await displacedRecord.change(store, machine, (stored) => (isSameJson(stored, record) ? next : undefined));
+  }
+
+  return withRest<SiteController>(
+    { clock, inputs: [recordChanges(picture, { seen: displacedRecord.isKey })] },
+    {
+      name: "workloads",
+      task: "check whether the workloads of failed machines run again",
+      runsOn: "leader",
+      source: "workloads",
+      isDerived: true,
+      everyMs: earlyMs,
+      // Large namespaces are listed less often.
+      minPauseMs: (tookMs) => Math.min(minuteMs, 10 * tookMs),
+      async reconcile({ each, signal }): Promise<number> {
+        const due = (await readRecords()).filter(isDue);
+        if (due.length === 0) return resyncMs;
+        const seen = cluster.seen();
+        // An outage of the API has its own problem.
+        if (!seen?.reachable) return earlyMs;
+        const nodes = new Map(seen.nodes.map((node) => [node.name, node]));
+        const readings = { nodes, read: createWorkloadReader(cluster, signal), lostCounts: countLostPods(due) };
+        await each(due, 4, (record) => follow(record, readings));
+        return due.some((record) => isRecent(record) && record.workloads.some(isFollowed)) ? earlyMs : minuteMs;
+      },
+      problems: async () => findWorkloadProblems(await readRecords(), runtime, inventory),
+    },
+  );
+}

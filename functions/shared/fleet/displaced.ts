@@ -1,0 +1,44 @@
+import { type Cluster, type NodeView, type Replica, stableWorkload } from "#adapters/cluster/port.ts";
+import { type DisplacedWorkload, displacedRecord, type EventStore, isSameJson, onDeviceFailure } from "#events";
+
+/** The timeout for `readLostReplicas`, which must not hold up a recovery. */
+export const lostReplicasMs = 3000;
+
+/** The replicas that were Ready on a lost machine. An application that was broken before is not the recovery's concern. */
+export async function readLostReplicas(
+  machine: string,
+  cluster: Partial<Pick<Cluster, "replicaStates">>,
+  signal: AbortSignal,
+): Promise<Replica[]> {
+  const replicas = await cluster.replicaStates?.({ machine }, signal).catch(onDeviceFailure([]));
+  return replicas?.filter(({ wasReady }) => wasReady) ?? [];
+}
+
+export interface LostReplicas {
+  readonly machine: string;
+  readonly node: Pick<NodeView, "name" | "leaseRenewed">;
+  readonly replicas: readonly Replica[];
+  /** The machine's last sign of life. Default: now. */
+  readonly since?: number;
+  readonly isFenced?: boolean;
+}
+
+/** Starts following the workloads of a lost machine. Its early eviction, its incident and its fence all add to the same record. */
+export async function noteDisplaced(store: EventStore, lost: LostReplicas, now: number): Promise<void> {
+  const { isFenced = false, machine, node, replicas, since = now } = lost;
+  await displacedRecord.change(store, machine, (known) => {
+    const lease = node.leaseRenewed;
+    const isSameLoss = lease !== undefined && known?.lease === lease;
+    const kept = known?.workloads.filter(({ endedAt }) => isSameLoss || endedAt === undefined) ?? [];
+    const workloads = new Map<string, DisplacedWorkload>(kept.map((one) => [one.workload, one]));
+    for (const [workload, own] of Map.groupBy(replicas, (one) => stableWorkload(one.workload))) {
+      if (isSameLoss && workloads.has(workload)) continue;
+      const pods = own.map(({ name, uid }) => ({ name, uid }));
+      workloads.set(workload, { workload, since, pods, claims: own.flatMap(({ claims }) => claims) });
+    }
+    if (workloads.size === 0) return known && null;
+    const loss = isSameLoss ? known : { machine, node: node.name, lease, notedAt: now, isSafe: false };
+    const next = { ...loss, ...(isFenced && { isSafe: true, notedAt: now }), workloads: [...workloads.values()] };
+    return isSameJson(next, known) ? undefined : next;
+  });
+}
