@@ -71,6 +71,8 @@ export function nextDisplaced(known: DisplacedWorkload, seen: Sighting): Displac
   const pod = unready.find((one) => !isStarting(one)) ?? unready[0] ?? terminating[0];
   const why = [pod && podText(pod), volumeText(pod, claims, seen)].filter(Boolean).join("; ");
   const { emptySince = now, releasedAt = now } = known;
+  // Until the fence, a pod that is created later could still become a second writer.
+  if (why === "" && !seen.isSafe && claims.length > 0) return base;
   if (why === "") return now - emptySince >= recreateMs ? ended() : { ...base, releasedAt, emptySince };
   // A crash-looping container runs for a moment now and then, which must not end the problem.
   const isStuck = known.problem === "stuck" || now - releasedAt >= (pod && isStarting(pod) ? runningStuckAfterMs : stuckAfterMs);
