@@ -66,7 +66,7 @@ test("the controllers declare their stored sources, which are derived, and which
   const namesWith = (trait: string) => controllers.filter((controller) => controller[trait]).map(({ name }) => name);
   const renamed = controllers.flatMap(({ name, source = name }) => (source === name ? [] : `${name}: ${source}`));
   expect(renamed).toEqual(["recovery: cluster", "scaling: capacity"]);
-  expect(namesWith("isDerived")).toEqual(["proofs", "recovery", "blackout", "firmware-drift", "gpus", "drift"]);
+  expect(namesWith("isDerived")).toEqual(["proofs", "recovery", "workloads", "blackout", "firmware-drift", "gpus", "drift"]);
   expect(namesWith("outlivesWorker")).toEqual(["store-health", "power", "talos", "gpus", "ups", "ups-storage", "attention"]);
 });
 
@@ -76,7 +76,7 @@ test("the entries of a controller that is switched off end, and those of an unkn
   for (const source of [...controllerSources, "unknown"]) {
     await attention.sync(source, [{ id: `old/${source}`, severity: "news", what: "An old problem", machines: [], commands: [] }]);
   }
-  expect(await attention.all()).toHaveLength(19);
+  expect(await attention.all()).toHaveLength(20);
   onTestFinished(await startControllers(rig, { watchesCluster: false, adapt: only(["attention"]) }));
   await rig.clock.sleep(minutes);
   expect(await attention.all()).toMatchObject([{ id: "old/unknown" }]);

@@ -30,6 +30,14 @@ test.each([
   expect([one?.status, one?.reason], `the upgrade: ${other?.reason}`).toEqual(["finished", end]);
 });
 
+test("a rebuild warns of storage that cannot be checked", async () => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02"], functions });
+  rig.ports.storage.wipeWarning = async () => "Lightsout cannot check the replicas of Piraeus";
+  const run = await rig.say("rebuild-requested", { machine: "gpu-01" });
+  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+  expect((await rig.summary(run))?.reason).toContain("replicas of Piraeus");
+});
+
 test("a run that waits for healthy storage does not keep its hung machine from being recovered", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions: [drill, nodeLost], watch: ["recovery"] });
   Object.assign(rig.world.storage, { replicated: true, healthy: false });

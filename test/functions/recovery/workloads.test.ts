@@ -73,7 +73,7 @@ describe("following", () => {
       box.bmc.silent = true;
       await site.pass(15);
       box.press("off");
-      await site.cli("attest w-1 off --reason unplugged --yes");
+      await site.cli("attest w-1 off --reason unplugged");
     }
     await site.until(() => box.did.taint);
     await site.pass(14);

@@ -80,6 +80,15 @@ test("a machine that is down for another reason counts, unless it is held", asyn
   expect(upgraded(other)).toEqual(["w-1", "w-2", "w-3"]);
 });
 
+test.each([
+  [undefined, 1],
+  [3, 3],
+])("with storage that cannot be checked and maxUnavailable %s, %i go at a time", async (maxUnavailable, atOnce) => {
+  const rig = await start(workers(4), { maxUnavailable });
+  rig.ports.storage.health = async () => ({ healthy: true, unchecked: true, why: "Piraeus" });
+  expect(most(await awayDuring(rig, await approved(rig)))).toBe(atOnce);
+});
+
 test("with replicated storage one machine goes at a time, and the question does not promise more", async () => {
   const rig = await start(workers(4), { maxUnavailable: 3 });
   rig.world.storage.replicated = true;
