@@ -121,7 +121,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     if (judging.judgeMassFailures) wrong(failedTogether, await judging.judgeMassFailures(isSeen && !isFrozen));
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
-      /^(drift|firmware-drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",
+      /^(drift|firmware-drift|repeat-offender|shared-outages|workload-stuck)(\/|$)/.test(id) ? "drift" : "other",
     );
     const shown: Shown = {
       runs: await allRuns(),

@@ -11,8 +11,8 @@ import {
   timeoutOn,
 } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
-import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
 import { lostReplicasMs, noteDisplaced, readLostReplicas } from "../../../shared/fleet/displaced.ts";
+import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
 import { leftAlone, trustNow } from "../../../shared/fleet/restrictions.ts";
 import { isOnTrial } from "../../../shared/fleet/trials.ts";
 import type { Evictions } from "../../../shared/ports/evictions.ts";

@@ -44,12 +44,15 @@ function describeStuck(stuck: readonly [Stuck, ...Stuck[]], inventory: Inventory
   const [{ subject: namespace, waitingPod }] = stuck;
   const names = unique(stuck.map(({ workload }) => workload));
   const machines = unique(stuck.map(({ machine }) => machine));
+  const declared = machines.filter((machine) => inventory.has(machine));
   return {
     severity: stuck.some((one) => !one.isPartial && one.waitingPod !== undefined) ? "urgent" : "normal",
-    machines: machines.filter((machine) => inventory.has(machine)),
+    machines: declared,
     what: `${listed(names)} ${names.length === 1 ? "has" : "have"} not recovered from the failure of ${listed(machines)}`,
     why: reasonsOf(stuck),
+    hands: "Fix what the pod or volume is waiting for, or scale the workload down",
     commands: [
+      ...declared.slice(0, 1).map((machine) => lightsout("why", machine)),
       waitingPod ? program("kubectl", "describe", "pod", "-n", namespace, waitingPod) : program("kubectl", "get", "volumeattachments"),
     ],
   };
