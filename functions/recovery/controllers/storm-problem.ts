@@ -1,4 +1,4 @@
-import type { Cluster } from "#adapters/cluster/port.ts";
+import { type Cluster, stableWorkload } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
   isCommand,
@@ -13,7 +13,6 @@ import {
   type SiteRecords,
   type Storm,
 } from "#events";
-import { stableWorkload } from "../../monitoring/outages/rules/patterns.ts";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../../shared/rules/storms.ts";
 import { stopAdvice, suspectText } from "../rules/suspects.ts";

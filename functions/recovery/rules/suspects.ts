@@ -1,7 +1,6 @@
 // Finds a workload that moves from one failed machine to the next, and may be the cause of the failures.
-import { newcomerMs } from "#adapters/cluster/port.ts";
+import { newcomerMs, stableWorkload } from "#adapters/cluster/port.ts";
 import { type Command, commandText, humanDuration, listed, program } from "#events";
-import { stableWorkload } from "../../monitoring/outages/rules/patterns.ts";
 
 /** A failed machine with some of its workloads, as `namespace/Kind/name`. Times are in milliseconds since the epoch. */
 export interface Loss {
