@@ -85,6 +85,31 @@ test.for([6, 45])("a confirmation after %i minutes frees the pods of an unplugge
   }),
 );
 
+test.for([
+  ["power on w-01", "before"],
+  ["power on w-01", "after"],
+  ["power cycle w-01 --hard", "before"],
+  ["power cycle w-01 --hard", "after"],
+])("a futile %s %s the confirmation does not end the guidance", ([command, when]) =>
+  withRig({}, async (rig) => {
+    const { box, clock, phones, type } = rig;
+    const tryCommand = () => type(`lightsout ${command}`).then(() => clock.sleep(25 * minutes));
+    const steps = () => phones.of(onCall).flatMap(({ advice, over }) => (over ? [] : (advice?.[0]?.code ?? [])));
+    startPods(rig);
+    box.feed(false);
+    await clock.sleep(6 * minutes);
+    if (when === "before") await tryCommand();
+    expect(steps()).toEqual(["unplug"]);
+    await type("lightsout attest w-01 off --reason unplugged");
+    await clock.sleep(3 * minutes);
+    if (when === "after") await tryCommand();
+    expect(steps()).toEqual(["plug-in"]);
+    box.feed(true);
+    await clock.sleep(10 * minutes);
+    await expectAllClear(rig);
+  }),
+);
+
 test("a fenced machine says why it is urgent again when its pods fail on another machine", () =>
   withRig({}, async (rig) => {
     const { box, clock, phones, type, world } = rig;

@@ -3,7 +3,7 @@ import { nodeLost } from "../../catalogue/node.ts";
 import { builtinTypeOf, isBuiltinThat } from "../../catalogue/shadowing.ts";
 import type { ActIntent } from "../../runs/function.ts";
 import { type Entry, journalSubject, readJournal, runIdOf } from "../../runs/journal.ts";
-import { lastDisruption } from "../../runs/journal-queries.ts";
+import { hasActed, hasCut, lastDisruption, waitsFor } from "../../runs/journal-queries.ts";
 import { isEndedByPerson, outcomeOfEnd } from "../../runs/outcome.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
 import { type Incident, incidentEventId, isRecovery, setManualFence } from "../../state/incidents.ts";
@@ -200,8 +200,8 @@ async function isBeingReinstalled(
 
 /**
  * Whether another round may succeed although no event reports a change. That is so if the last run failed without disrupting the machine
- * and no guard would hold the next run back, or if the last run recovered the machine and it was lost again. After a run that only
- * observed, a person has to act first.
+ * and no guard would hold the next run back, if it yielded to a command that is stuck, or if it recovered the machine and that was lost
+ * again. After a run that only observed, a person has to act first.
  */
 async function isWorthRetrying(
   runtime: RuntimeContext,
@@ -217,8 +217,17 @@ async function isWorthRetrying(
   const end = entries.at(-1);
   if (end?.is !== "finished" || runtime.clock.now() - end.at < backoffMs(incident.round)) return false;
   if (end.status === "ok") return !hasRun && Date.parse(last.startedAt) < incident.openedAt;
+  if (end.status === "superseded") return !hasCut(entries) && (await isHeldInVain(runtime, incident));
   if (!["failed", "refused", "denied"].includes(end.status) || lastDisruption(entries)) return false;
   return !(await isHeldBack(runtime, incident));
+}
+
+/** Whether the run that has taken the machine over has parked without reaching it, as a power command does if the BMC is dead. */
+async function isHeldInVain({ claims, store }: Pick<RuntimeContext, "claims" | "store">, { machine }: Incident): Promise<boolean> {
+  const holder = await claims.holder(machine);
+  if (!holder) return false;
+  const { entries } = await readJournal(store, journalSubject(holder.function, holder.run));
+  return waitsFor(entries)?.is === "parked" && !hasActed(entries);
 }
 
 /** Whether a guard would hold back the next round too. A guard that asks for a quarantine does not count: the run informs a person. */

@@ -1,4 +1,4 @@
-import { type ActOutcome, commandText, confirmOffCommand, minuteMs, type Step, unplugText } from "#events";
+import { type ActOutcome, commandText, confirmOffCommand, listed, minuteMs, type Step, unplugText } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { graceMsOf } from "../../shared/probes/watcher.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
@@ -48,13 +48,14 @@ const afterWake = { done: "woken", already: "back", "left-undone": "down" } as c
 /** An operator who finds the machine dead need not wait for a wake to fail, so the question also offers the manual fence. */
 async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<string> {
   const { manualFences } = ports;
-  const offersFence = await step.run("offer a manual fence", async (signal) => {
-    if ((await readStuckPods(machine, ports, signal)).length === 0 || (await manualFences.obstacle(machine))) return false;
+  const stuck = await step.run("offer a manual fence", async (signal) => {
+    const pods = await readStuckPods(machine, ports, signal);
+    if (pods.length === 0 || (await manualFences.obstacle(machine))) return null;
     await manualFences.set(machine, { fenceRequest: step.self.run });
-    return true;
+    return listed(pods);
   });
   const ask =
     `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached. Lightsout can only wake it. ` +
-    "If it is hung, power it off manually. If it is off, somebody may be working on it. Wake it now?";
-  return offersFence ? `${ask} If it is dead, ${unplugText}, then free its pods: ${commandText(confirmOffCommand(machine))}` : ask;
+    "Check that nobody is working on it, and power it off manually if it is hung. Wake it now?";
+  return stuck === null ? ask : `${ask} If it is dead, ${unplugText}, then free ${stuck} with: ${commandText(confirmOffCommand(machine))}`;
 }

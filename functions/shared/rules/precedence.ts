@@ -219,8 +219,9 @@ const isHalfInstalled = (entries: readonly Entry[]): boolean =>
  * reason why the machine is gone, and only an operator may end it.
  */
 function isOvertaken(by: Rival, holder: Rival): boolean {
-  // An operator's `power on` has the same goal as the recovery, and already asks the operator if it cannot continue.
-  if (holder.function === "power-on") return false;
+  // An operator's `power on` has the same goal as the recovery, and already asks the operator if it cannot continue. But if
+  // it has parked without reaching the BMC, only the recovery can free the pods and notice the machine's return.
+  if (holder.function === "power-on") return isLoss(by) && waitsFor(holder.entries)?.is === "parked" && !hasActed(holder.entries);
   // The same is true of a power cycle that found its machine off.
   if (holder.function === "power-cycle" && holder.entries.some(foundOff) && waitsFor(holder.entries) === undefined) return false;
   // A machine that is waking is not lost.
