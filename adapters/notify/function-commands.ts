@@ -6,6 +6,12 @@ import { createMatters } from "./notification.ts";
 /** The event of a chat command that one of the site's functions offers. */
 export type CommandEvent = EventDefinition & { readonly command: ChatCommand };
 
+interface ReadArguments {
+  /** The data to send, before the schema's transforms. */
+  readonly data: Record<string, unknown>;
+  readonly parsed: Awaited<ReturnType<typeof parseEvent>>;
+}
+
 /** How long a command waits for its result. Some services pass on one command at a time, and the next may be `freeze`. */
 const replyWithinMs = 2000;
 const pollMs = 100;
@@ -30,9 +36,10 @@ export async function runFunctionCommand(
   const { clock, store } = context.runtime;
   if (args.length === 0 && words.length > 0) return undefined;
   const valueAt = (index: number): string | undefined => (index === args.length - 1 ? words.slice(index).join(" ") : words[index]);
-  const data = Object.fromEntries(args.slice(0, words.length).map((arg, index) => [arg, valueAt(index)]));
-  const parsed = await withinOr(clock, parseWithinMs, parseEvent(event, data), undefined);
-  if (!parsed) return [`${name} was not started, because the site's functions are busy. Try again in a minute.`];
+  const texts = Object.fromEntries(args.slice(0, words.length).map((arg, index) => [arg, valueAt(index)]));
+  const read = await withinOr(clock, parseWithinMs, readArguments(event, texts), undefined);
+  if (!read) return [`${name} was not started, because the site's functions are busy. Try again in a minute.`];
+  const { data, parsed } = read;
   if ("issues" in parsed) return [invalidEvent(name, parsed.issues).message, `Nothing was done. Usage: ${usageOf(event.command)}`];
 
   const [run = ""] = (await send(event, data)).runs;
@@ -45,6 +52,19 @@ export async function runFunctionCommand(
   const text = [name, ...words].join(" ");
   await createMatters(store).change(notice.id, (stored) => stored, { ...notice, state: "working", text });
   return [`${name} has started as run ${run}. You will get a message with the result.`];
+}
+
+/** Chat has only text, so a word becomes a number or a boolean if its schema takes no text. */
+async function readArguments(event: CommandEvent, texts: Record<string, string | undefined>): Promise<ReadArguments> {
+  const parsed = await parseEvent(event, texts);
+  if (!("issues" in parsed)) return { data: texts, parsed };
+  const data: Record<string, unknown> = { ...texts };
+  for (const [arg, text = ""] of Object.entries(texts)) {
+    if (!parsed.issues.some(({ code, path }) => code === "invalid_type" && path[0] === arg)) continue;
+    if (/^[+-]?\d+(\.\d+)?$/.test(text)) data[arg] = Number(text);
+    else if (text === "true" || text === "false") data[arg] = text === "true";
+  }
+  return { data, parsed: await parseEvent(event, data) };
 }
 
 /** What the run's handler has returned, or why the run did not succeed. `undefined` until the run has ended. */

@@ -60,7 +60,7 @@ export interface CommandOptions<Args> {
   readonly role: ChatCommand["role"];
   /** Shown in help and in the menus of Telegram and Discord. At most 100 characters. */
   readonly description: string;
-  /** A schema for each word, in order. The last gets the rest of the line. Use `z.coerce.number()` for a number. Default: no arguments. */
+  /** A string, number or boolean schema for each word, in order. The last gets the rest of the line. Default: no arguments. */
   readonly args?: Args;
 }
 

@@ -114,6 +114,15 @@ describe("a function's chat command", () => {
     expect(await write("sam", "broken")).toMatch(/^failed: step.notify.*text is missing/);
   });
 
+  test("reads a number or a boolean only where the schema takes no text", async () => {
+    const args = { count: z.number().max(8), cold: z.boolean(), rack: z.string() };
+    const functions = [command("gpus", { args }, async ({ event }) => JSON.stringify(event.data))];
+    const { write } = (await startPeople({ functions })).phones;
+    expect(await write("kim", "gpus 2 false 07")).toBe('{"count":2,"cold":false,"rack":"07"}');
+    expect(await write("kim", "gpus 9 true 07")).toMatch(/count: .*8.*\nNothing was done/);
+    expect(await write("kim", "gpus many true 07")).toMatch(/count: .*number.*\nNothing was done/);
+  });
+
   test("of the recipe reboots a machine, and replies later, also after a crash", async () => {
     const { pass, phones, process, start, world } = await startPeople({ functions: [rebootCommand] });
     expect(await phones.write("kim", "reboot worker-99")).toMatch(/No machine/i);
