@@ -47,6 +47,7 @@ export type * from "./schema/capacity.ts";
 export type * from "./schema/config.ts";
 export type * from "./schema/crashes.ts";
 export type * from "./schema/fleet.ts";
+export type * from "./schema/forecast.ts";
 export type * from "./schema/functions.ts";
 export type * from "./schema/gpus.ts";
 export type * from "./schema/machine.ts";

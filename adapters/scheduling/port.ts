@@ -124,6 +124,8 @@ export interface BoundPod extends Pod {
   readonly unmovable?: string;
   /** Fencing its Node creates no new pod: it has no controller, tolerates the taint, or was replaced already. */
   readonly noSuccessor?: true;
+  /** Its shape does not show where a replacement could run: it shares a ResourceClaim, or a claim has demands that are not evaluated. */
+  readonly hasComplexClaim?: true;
   /** Absent if it is 0. */
   readonly priority?: number;
 }

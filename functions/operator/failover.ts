@@ -5,7 +5,7 @@ import { readFirmware } from "../shared/fleet/boots.ts";
 import type { MachineFacts } from "../shared/fleet/status.ts";
 import { hungAfterMs, lateMs, maxGapMs, type SignalRecord, validCalibration } from "../shared/rules/recovery/evidence.ts";
 import { predictHang } from "../shared/rules/recovery/prediction.ts";
-import { lacksMeter } from "../shared/rules/ways.ts";
+import { canProveOff } from "../shared/rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 /** Kubernetes's default time until a Node is Unknown. */
@@ -18,9 +18,9 @@ const shorterPatience = "set a shorter grace period (patience), at the risk of f
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
 export async function failoverOf({ machine, node, power }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
-  const { bmc, cutRestarting, mains, name, offFor } = machine;
+  const { bmc, cutRestarting, name, offFor } = machine;
   const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
-  if (ports.cluster.absent || !(bmcProves || (mains && !lacksMeter(machine)))) return undefined;
+  if (ports.cluster.absent || !canProveOff(machine)) return undefined;
   const record = (await ports.history.evidence.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;

@@ -40,6 +40,7 @@ import { demandsIn } from "../shared/records/scaling.ts";
 import { readAdvice } from "./advice.ts";
 import { failoverOf } from "./failover.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
+import { forecastOf } from "./forecast.ts";
 import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { createObjections } from "./objections.ts";
@@ -84,6 +85,7 @@ export async function explainMachine(
   const timed = await timedWakesOf(name, options);
   const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
   const readiness = await createPrediction(look)(facts, objections);
+  const forecast = await forecastOf(name, node === "silent" ? undefined : node, { eviction, failover, readiness }, options);
   const [lastCrash] = await readCrashSummaries(options.runtime.store, name);
   const downtimes = downtimeRows((await displacedRecord.get(options.runtime.store, name))?.workloads ?? [], runtime.clock.now());
   const failure = look.silent.get(name);
@@ -113,6 +115,7 @@ export async function explainMachine(
     ...(drill && { drill }),
     ...(failover && { failover }),
     ...(eviction && { eviction }),
+    ...(forecast && { forecast }),
     status,
     readiness,
     versions: (await readVersions(options))(facts, status),

@@ -11,6 +11,7 @@ import { noGpuPods } from "#adapters/cluster/port.ts";
 import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
+import { failOneNode } from "./forecast.ts";
 import { hasKubernetes, type Kubernetes, startKubernetes } from "./kubernetes.ts";
 import { testChecks } from "./kubernetes-checks.ts";
 import { peer } from "./peer.ts";
@@ -282,7 +283,7 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     expect(await marks()).toEqual([manager === "kubectl", false]);
   });
 
-  // This one comes last, because it empties the cluster.
+  // These come last, because they empty the cluster.
   test("the planner wakes the machines that the scheduler uses", { timeout: 3_600_000 }, async () => {
     await kube.onlySchedule();
     await soon(cluster.scheduling.seen).toBeDefined();
@@ -296,5 +297,18 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     console.warn(`${agreed.length} of ${played.length} first plans agree`);
     expect(played.filter(({ name, verdict }) => verdict === "none" || (name in cases && verdict !== "agree"))).toEqual([]);
     expect(agreed.length).toBeGreaterThanOrEqual(0.9 * played.length);
+  });
+
+  test("the forecast says how many pods of a failed Node the scheduler places elsewhere", { timeout: 3_600_000 }, async () => {
+    await kube.onlySchedule();
+    const verdicts = [];
+    for (const [name, it] of plannerCases().filter(([name, { standIn }]) => !standIn && !name.startsWith("seed"))) {
+      const result = await failOneNode(it, kube.call, cluster.scheduling);
+      verdicts.push(...(result?.verdicts ?? []));
+      if (isAll && result) console.warn(`${name}: ${result.verdicts.join(", ")}: ${result.story}`);
+    }
+    expect(verdicts).toContain("agree");
+    expect(verdicts).not.toContain("pessimistic");
+    expect(verdicts.filter((verdict) => verdict === "optimistic").length).toBeLessThanOrEqual(0.1 * verdicts.length);
   });
 });

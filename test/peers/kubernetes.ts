@@ -155,7 +155,7 @@ export async function startKubernetes(
       profiles: [{ schedulerName: "default-scheduler" }, { schedulerName: "second-scheduler" }],
     };
     start(join(programs, "kube-scheduler"), { ...features, "secure-port": 0, config: file("scheduler.json", JSON.stringify(scheduler)) });
-    const killControllers = start(join(programs, "kube-controller-manager"), {
+    let killControllers = start(join(programs, "kube-controller-manager"), {
       ...common,
       // A Node without a status turns Unknown after a second instead of a minute.
       "node-startup-grace-period": "1s",
@@ -189,7 +189,7 @@ export async function startKubernetes(
       },
       async onlySchedule() {
         await Promise.all([stopKubelets(), killControllers()]);
-        start(join(programs, "kube-controller-manager"), {
+        killControllers = start(join(programs, "kube-controller-manager"), {
           ...common,
           controllers: "persistentvolume-binder-controller,resourceclaim-controller,ephemeral-volume-controller",
           "pvclaimbinder-sync-period": "1s",

@@ -24,13 +24,13 @@ const paths: Readonly<Record<string, string>> = {
   ResourceClaimTemplate: `${dra}/namespaces/default/resourceclaimtemplates`,
 };
 
-const soon = <T>(read: () => T) => expect.poll(read, { timeout: 60_000, interval: 20 });
-const nameOf = ({ metadata }: Manifest) => metadata.name;
-const nodeOf = (one: Manifest) => (one.kind === "CSINode" ? nameOf(one) : textAt(one, "spec", "nodeName"));
+export const soon = <T>(read: () => T) => expect.poll(read, { timeout: 60_000, interval: 20 });
+export const nameOf = ({ metadata }: Manifest) => metadata.name;
+export const nodeOf = (one: Manifest) => (one.kind === "CSINode" ? nameOf(one) : textAt(one, "spec", "nodeName"));
 const reasonOf = (pod: Manifest) => textAt(items(field(pod, "status", "conditions"))[0], "reason");
 
 /** The objects of a cluster that has no kubelets. The test plays those, a CSI provisioner, and other schedulers. */
-function createObjects(call: Call) {
+export function createObjects(call: Call) {
   const list = async (kind: string) =>
     (items(field(await call("GET", paths[kind] ?? ""), "items")) as Manifest[]).map((one) => ({ ...one, kind }));
   const create = (one: Manifest) => call("POST", paths[one.kind] ?? "", one);
@@ -67,6 +67,9 @@ function createObjects(call: Call) {
       else if (reasonOf(pod) !== reason) await call("PATCH", `${at(pod)}/status`, { status: { conditions } });
     }
   };
+  /** Admission has tainted a new Node as not ready. */
+  const open = (node: Manifest) =>
+    call("PATCH", at(node), { spec: { unschedulable: null, taints: field(node, "spec", "taints") ?? null } });
   let markers = 0;
   /** Returns when the scheduler has come to a pod that was queued last. So a busy host makes the test slower, and not wrong. */
   const drainQueue = async () => {
@@ -78,8 +81,18 @@ function createObjects(call: Call) {
   return {
     create,
     remove,
-    /** Admission has tainted a new Node as not ready. */
-    open: (node: Manifest) => call("PATCH", at(node), { spec: { unschedulable: null, taints: field(node, "spec", "taints") ?? null } }),
+    open,
+    /** As a wake does: the Nodes come cordoned, get their DaemonSets and devices, and are uncordoned. */
+    async start(nodes: readonly Manifest[], theirs: readonly Manifest[]) {
+      for (const node of nodes) await create({ ...node, spec: { ...node.spec, unschedulable: true } });
+      for (const one of theirs) {
+        await create(one);
+        // Admission reads classes from a cache.
+        if (["PriorityClass", "RuntimeClass"].includes(one.kind)) await pause(1000);
+      }
+      if (theirs.length > 0) await pause(300);
+      await Promise.all(nodes.map(open));
+    },
     async clear() {
       const all = async () => (await Promise.all(Object.keys(paths).map(list))).flat().filter((one) => !nameOf(one).startsWith("system-"));
       for (let found = await all(); found.length > 0; found = await all()) await Promise.all(found.map(remove));
@@ -115,20 +128,12 @@ export type PlannerVerdict = "agree" | "late" | "extra" | "wrong" | "told" | "no
 
 /** Lets the planner wake what it likes for a case, and then wakes the other sleepers to see what else the scheduler could place. */
 export async function play(it: Case, call: Call, scheduling: Scheduling): Promise<{ verdict: PlannerVerdict; story: string }> {
-  const { clear, create, open, remove, settle } = createObjects(call);
+  const { clear, create, remove, settle, start: startNodes } = createObjects(call);
   const { asleep, awake = [], objects = [] } = it;
   const load = () => scheduling.seen() ?? expect.unreachable();
   const on = (nodes: readonly Manifest[]) => objects.filter((one) => nodes.map(nameOf).includes(nodeOf(one)));
-  /** As a wake does: the Nodes come cordoned, get their DaemonSets and devices, and are uncordoned. */
   const start = async (nodes: readonly Manifest[], theirs: readonly Manifest[]) => {
-    for (const node of nodes) await create({ ...node, spec: { ...node.spec, unschedulable: true } });
-    for (const one of theirs) {
-      await create(one);
-      // Admission reads classes from a cache.
-      if (["PriorityClass", "RuntimeClass"].includes(one.kind)) await pause(1000);
-    }
-    if (theirs.length > 0) await pause(300);
-    await Promise.all(nodes.map(open));
+    await startNodes(nodes, theirs);
     await soon(() => nodes.every((node) => load().nodes.get(nameOf(node))?.cordoned === false)).toBe(true);
   };
   await clear();

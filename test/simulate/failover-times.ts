@@ -18,11 +18,12 @@ const requestsPerReload = 20;
 
 const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
 
-/** Puts a stateful and a stateless pod on a worker, if they could also run elsewhere. Returns whether it did. */
+/** Puts a stateful, a stateless and a pinned pod on a worker, if another worker takes pods. Returns whether it did. */
 export function runMovablePods(box: FakeMachine, { world }: Scene): boolean {
   const workers = world.machines().filter((one) => one.facts.pool === "general" && takesPods(one));
   if (!workers.includes(box) || workers.length < 2) return false;
   box.pods.push({ name: "timed-db", owner: "StatefulSet/timed-db" }, { name: "timed-web", owner: "ReplicaSet/timed-web" });
+  box.pods.push({ name: "timed-radio", owner: "ReplicaSet/timed-radio", risk: "pinned" });
   return true;
 }
 

@@ -3,6 +3,7 @@ import { defineFunction, nodeLost } from "#functions/mod.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { lasting } from "./exception-histories.ts";
 import { evictionIsOnTime, failoverIsOnTime } from "./failover-times.ts";
+import { forecastIsTrue } from "./forecasts.ts";
 import { happening } from "./kept.ts";
 import { failedTogether } from "./mass-failures.ts";
 import { hasty, instead, without, withUnknownGuard } from "./sabotage.ts";
@@ -50,6 +51,9 @@ const blaming = (code) => ({
 });
 const idling = (...names) => ({ controller: (one) => (names.includes(one.name) ? { ...one, reconcile: async () => 60_000 } : one) });
 const inventingObstacle = { ...idling("silences"), why: (why) => ({ ...why, eviction: { ...why.eviction, obstacle: "it is on hold" } }) };
+const promisingMoves = {
+  why: (why) => ({ ...why, forecast: { workloads: why.forecast?.workloads.map((one) => ({ ...one, fate: "moves-early" })) } }),
+};
 const promisingLittle = { why: (why) => ({ ...why, failover: { ...why.failover, hungMs: 600_000 } }) };
 
 test.for([
@@ -65,6 +69,7 @@ test.for([
   ["has neither a fast failover nor an early eviction", evictionIsOnTime, idling("late-leases", "silences"), settling({}, fast)],
   ["has no fast failover", failoverIsOnTime, idling("late-leases"), fastWithSlowBoots],
   ["evicts nothing, and blames a hold that nobody has set", evictionIsOnTime, inventingObstacle, settling({}, fast)],
+  ["forecasts that every pod moves early", forecastIsTrue, promisingMoves, settling({})],
   ["predicts far more time than it needs", failoverIsOnTime, promisingLittle, settling({})],
   ["does not recover as predicted", matchesWhenSettled, withUnknownGuard, settling({})],
   ["does not recover during reloads", reloadDelaysNothing, withUnknownGuard, settling({ reloads: true })],

@@ -4,6 +4,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { causesOf, isMeantToServe } from "./causes.ts";
 import { cannotSwitch, failsAfterBoot, mayBudgetReturn, type Prediction } from "./excuses.ts";
 import { evictionIsOnTime, failoverIsOnTime, runMovablePods, timeFailover } from "./failover-times.ts";
+import { followForecast, forecastIsTrue } from "./forecasts.ts";
 import type { Happening } from "./happenings.ts";
 import { useBudget } from "./invariants.ts";
 import { happening } from "./kept.ts";
@@ -205,15 +206,18 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
   const isTimed = state === "recover" && runMovablePods(box, scene);
   const why = isTimed ? await scene.processes.find((process) => process.state === "up")?.why(box.name) : undefined;
   const compareTimes = isTimed ? timeFailover(box, why, scene) : undefined;
+  const compareForecast = isTimed ? followForecast(box, why, scene) : undefined;
   const prediction = { at: scene.observed.now(), box, offs: box.did.off, isInStorm: false, readiness: { ...readiness, state } };
   const matches = await judgeHang(stage, prediction, phase.reloads ?? false);
   const times = compareTimes?.();
+  const untrue = compareForecast?.();
   if (matches === undefined) return undefined;
   if (!matches || !times) return { predicted: state, matches };
   story.tell("judge", `the pods of ${box.name} were ${times.summary}`);
   wrong(failoverIsOnTime, times.failover);
   wrong(evictionIsOnTime, times.eviction);
-  return { predicted: state, matches: !times.failover && !times.eviction, isTimed: true };
+  wrong(forecastIsTrue, untrue);
+  return { predicted: state, matches: !times.failover && !times.eviction && !untrue, isTimed: true };
 }
 
 /** The settled phases of all histories: how many there were, by prediction, and how many did not match. */

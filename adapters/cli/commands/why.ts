@@ -21,7 +21,7 @@ export function whyCommand(program: Command, shell: Shell): void {
     .argument("<machine>", "or the word pod")
     .argument("[pod]", "after the word pod: <namespace>/<name>, or only the name")
     .option("-n, --namespace <name>", "the namespace of a pod that is given without one", "default")
-    .option("--all", "include the verdict of every guard")
+    .option("--all", "include the verdict of every guard, and the forecast for every workload")
     .action(
       shell.action(async (machine: string, pod: string | undefined, { all = false, namespace }: { all?: boolean; namespace: string }) => {
         if (pod !== undefined) return explainPod(shell, machine, pod, namespace);
@@ -106,9 +106,19 @@ function lines(why: Why, all: boolean): Line[] {
       why.failover && `${why.failover.text}${readiness && readiness.state !== "recover" ? ", if the recovery may start at once" : ""}`,
     ]),
     ...field("to speed up", why.failover?.shorten ?? []),
+    ...field("forecast", forecastLines(why, all)),
     ...field("trust", [trustLine(why)]),
     ...field("drill", [drillLine(drill), ...(drill?.untested ?? []).map((part) => `not tested: ${untestedWords[part]}`)]),
   ];
+}
+
+const maxForecasts = 10;
+
+function forecastLines({ forecast }: Why, all: boolean): string[] {
+  const { notes = [], workloads = [] } = forecast ?? {};
+  const rows = workloads.map(({ pods, text, workload }) => `${workload}${pods > 1 ? ` (${pods} pods)` : ""} ${text}`);
+  if (all || rows.length <= maxForecasts) return [...rows, ...notes];
+  return [...rows.slice(0, maxForecasts), `and ${rows.length - maxForecasts} more (use --all)`, ...notes];
 }
 
 const readinessText = ({ code, reason, state }: Readiness): string => (code === undefined ? state : `${state} (${code}): ${reason}`);

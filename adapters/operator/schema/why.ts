@@ -3,6 +3,7 @@ import { advice } from "./action.ts";
 import { type Infer, named } from "./component.ts";
 import { crashSummary } from "./crashes.ts";
 import { attentionEntry } from "./fleet.ts";
+import { forecast } from "./forecast.ts";
 import { incident, ledgerEntry } from "./ledger.ts";
 import { drill, status, trusted, versions, way } from "./machine.ts";
 import { refusedBoot } from "./netboot.ts";
@@ -57,6 +58,7 @@ export const why = named(
         })
         .exactOptional()
         .describe("how long the machine may be silent before its stateless pods are evicted; absent without evictAfter"),
+      forecast: forecast.exactOptional(),
       status: status.exactOptional(),
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),

@@ -25,7 +25,8 @@ const asLost = (node: NodeLoad): NodeLoad => ({
 });
 
 /** If the pod's own Node seems to lack a resource of the pod, that resource is invisible, and other Nodes may have it too. */
-const isModelled = ({ shape }: BoundPod, { template }: NodeLoad, { selects }: Around): boolean =>
+const isModelled = ({ hasComplexClaim, shape }: BoundPod, { template }: NodeLoad, { selects }: Around): boolean =>
+  !hasComplexClaim &&
   JSON.stringify(shape).length <= longestShape &&
   whyNot({ ...shape, selectors: [] }, { ...template, taints: [] }, template.room, selects) === undefined;
 

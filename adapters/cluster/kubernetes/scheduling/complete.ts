@@ -46,10 +46,12 @@ export function completePod({ node, pod, uses }: PodFacts, related: Related): Po
     if (!related.knowsClaims())
       unmodelled.add("volumes that are not bound yet, until you run `lightsout file rbac-scale.yaml | kubectl apply -f -`");
   }
+  let hasComplexClaim = false;
   const shared = new Map<Requests, string>();
   for (const { name, own } of uses.claims) {
     const claim = related.claim(name);
     if (!claim) return `its ResourceClaim ${name} does not exist`;
+    if (node !== "" && (claim.shared || claim.unmodelled.length > 0)) hasComplexClaim = true;
     // A claim that other pods use keeps its devices, so this pod must run where they are.
     if (!own && claim.devices.length > 0 && (node === "" || claim.shared)) {
       selectors.push(claim.selectors);
@@ -79,6 +81,7 @@ export function completePod({ node, pod, uses }: PodFacts, related: Related): Po
     ...(node !== "" && volumes.some(({ local }) => local) && { unmovable: localStorage }),
     ...pod,
     shape,
+    ...(hasComplexClaim && { hasComplexClaim }),
     ...(unmodelled.size > 0 && { unmodelled: [...unmodelled] }),
   };
 }

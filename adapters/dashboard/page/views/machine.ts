@@ -6,6 +6,7 @@ import { about, bootLines, versions, way } from "../parts/about.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
 import { diagnosisLines } from "../parts/diagnosis.ts";
 import { downCard } from "../parts/down.ts";
+import { forecast } from "../parts/forecast.ts";
 import { freezeEntry } from "../parts/freeze.ts";
 import { faultyParts, hardware } from "../parts/hardware.ts";
 import { attentionLine, isVersionDrift, type Line, lines, runLine } from "../parts/lines.ts";
@@ -63,6 +64,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         ${lines("Upcoming", board.next.filter(({ machine }) => machine === name).map(nextLine))}
         ${story && lines("History", story.runs.map(runLine))}
         ${story && lines("Boots", bootLines(story.boots), "time until Ready")}
+        ${why?.forecast && forecast(why.forecast)}
         ${row && about(tile, row, why)}
         ${row && guards(row, why)}
         ${row?.hardware && hardware(row.hardware)}

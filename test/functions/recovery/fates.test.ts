@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { podRead } from "#adapters/cluster/kubernetes/pods.ts";
+import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-once.ts";
+import { findConfined } from "#functions/recovery/rules/confined.ts";
+import { fatesOf } from "#functions/recovery/rules/fates.ts";
+import { forecastRows } from "#functions/recovery/rules/forecast.ts";
+import { claims, node, pods } from "#test/peers/planner-cases.ts";
+
+const spare = { machine: "s", template: loadOf([node("s", 4)], []).nodes.get("s").template, bootMs: 1, wakes: 0 };
+const noRoom = "waits for this machine (no other machine has room for it)";
+const unknown = "moves early, if another machine can run it";
+
+test.each([
+  ["a full cluster", {}, { cpu: 4 }, {}, noRoom],
+  ["a sleeping spare", {}, { cpu: 4 }, { sleepers: [spare] }, "moves early, and wakes the spare s"],
+  ["a spare of unknown size", {}, { cpu: 4 }, { hasUnknownSpares: true }, unknown],
+  ["a high priority", { priority: 10 }, { cpu: 4 }, {}, unknown],
+  ["a placeholder with a low priority", {}, { cpu: 4, priority: -1 }, {}, unknown],
+  ["equal priorities", { priority: 10 }, { cpu: 4, priority: 10 }, {}, noRoom],
+  ["a resource that no Node shows", { gpu: 1 }, {}, {}, unknown],
+  ["DRA devices that were not listed", claims("c"), {}, { lacksDevices: true }, unknown],
+])("the fate of a pod with %s", (_, own, other, more, text) => {
+  const [pod] = pods("web", 1, { nodeName: "a", ...own });
+  const { nodes } = loadOf([node("a", 4), node("b", 4)], [pod, ...pods("other", 1, { nodeName: "b", ...other })]);
+  const owned = [{ ...podRead(pod, new Set()), hasStorage: false, controller: "replicas" }];
+  const around = { nodes, coming: [], sleepers: [], selects: () => false, ...more };
+  expect(forecastRows(owned, fatesOf({ nodes: ["a"], evictsEarly: true, canFence: true }, owned, around))).toMatchObject([{ text }]);
+});
+
+test("a workload is confined to the places that all its possible Nodes share", () => {
+  const pinned = (nodeName) => ({ nodeName, nodeSelector: { "kubernetes.io/hostname": nodeName } });
+  const load = loadOf(
+    [node("a", 8, { disk: "ssd" }, { "nvidia.com/gpu": "1" }), node("b", 8, { disk: "ssd" }), node("c", 8)],
+    [
+      ...pods("model", 1, { nodeName: "a", gpu: 1 }),
+      ...pods("cache", 1, { nodeName: "b", nodeSelector: { disk: "ssd" } }),
+      ...pods("web", 1, { nodeName: "a" }),
+      ...["a", "c"].map((name, at) => pods("db", 2, pinned(name))[at]),
+    ],
+  );
+  expect(Object.fromEntries(findConfined(load, (name) => [name, name === "c" ? "switch:2" : "switch:1"]))).toEqual({
+    a: ["default/ReplicaSet/model"],
+    "switch:1": ["default/ReplicaSet/model", "default/ReplicaSet/cache"],
+  });
+});
