@@ -356,6 +356,8 @@ export interface OwnedPod extends PodView, PodIdentity {
   readonly staysFor?: "toleration" | "fixed-address" | "no-surge";
   /** Its replacement could run only on the same Node, which it names. */
   readonly hasOneNode?: true;
+  /** All its claims are generic ephemeral volumes, which a replacement does not inherit. */
+  readonly getsNewVolumes?: true;
 }
 
 /** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */

@@ -124,7 +124,7 @@ export interface BoundPod extends Pod {
   readonly unmovable?: string;
   /** Fencing its Node creates no new pod: it has no controller, tolerates the taint, or was replaced already. */
   readonly noSuccessor?: true;
-  /** Its shape does not show where a replacement could run: it shares a ResourceClaim, or a claim has demands that are not evaluated. */
+  /** Its shape does not show where a replacement could run: its volumes are ephemeral, or a ResourceClaim is shared or unmodelled. */
   readonly hasComplexClaim?: true;
   /** Absent if it is 0. */
   readonly priority?: number;

@@ -5,6 +5,7 @@ import { refusal } from "./failures.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { describePermission, permissions, review } from "./permissions.ts";
+import { hasOnlyEphemeralClaims } from "./pod-data.ts";
 import { hasOneNode, staysFor } from "./pod-settings.ts";
 import { listPods, podRead, podView } from "./pods.ts";
 
@@ -69,6 +70,7 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
       uid: read.uid,
       hasStorage: hasStorage(pod),
       controller: owners.controller,
+      ...(hasOnlyEphemeralClaims(pod) && { getsNewVolumes: true }),
       ...(setting && { staysFor: setting }),
       ...(hasOneNode(pod, owners.replicaSet) && { hasOneNode: true }),
     });

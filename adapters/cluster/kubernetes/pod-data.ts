@@ -43,3 +43,9 @@ function isOnlyRead(volume: unknown, pod: unknown): boolean {
     .filter((mount) => field(mount, "name") === field(volume, "name"));
   return mounts.length > 0 && mounts.every((mount) => field(mount, "readOnly") === true);
 }
+
+/** Whether the pod has claims only through generic ephemeral volumes. Its replacement gets new volumes, on any Node. */
+export function hasOnlyEphemeralClaims(pod: unknown): boolean {
+  const has = (kind: string): boolean => items(field(pod, "spec", "volumes")).some((volume) => field(volume, kind) !== undefined);
+  return has("ephemeral") && !has("persistentVolumeClaim");
+}

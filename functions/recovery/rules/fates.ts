@@ -84,7 +84,7 @@ const movesUnfenced = ({ hasStorage, owner = "", staysFor }: OwnedPod): boolean 
 
 function fateWithoutRoom(pod: OwnedPod, { canFence, evictsEarly, justMoved, takesAllGpus }: Failure): Fate {
   if (pod.owner === undefined || pod.irreplaceable === "unmanaged") return { is: "ends" };
-  if (pod.irreplaceable === "local-volume" && pod.hasStorage) return { is: "waits", why: "local-data" };
+  if (pod.irreplaceable === "local-volume" && pod.hasStorage && !pod.getsNewVolumes) return { is: "waits", why: "local-data" };
   if (pod.hasOneNode) return { is: "waits", why: "pinned" };
   if (pod.risk === "gpu" && takesAllGpus) return { is: "waits", why: "no-match" };
   const notEarly = whyPodStays(pod) ?? (justMoved?.has(podName(pod)) ? "it has just left another machine that failed" : undefined);

@@ -1,7 +1,7 @@
 import { milliseconds, readDuration } from "#events";
 import type { BoundPod, PendingPod } from "../../../scheduling/port.ts";
 import { field, items, textAt } from "../json.ts";
-import { hasLocalData } from "../pod-data.ts";
+import { hasLocalData, hasOnlyEphemeralClaims } from "../pod-data.ts";
 import { claims, type PodRead, podRead } from "../pods.ts";
 import { labelsOf, selectsNamespaces } from "./affinity.ts";
 import { shapeOf, sharedShape } from "./shape.ts";
@@ -49,6 +49,7 @@ export function podFacts(object: unknown): PodFacts | string {
     pod: {
       ...pod,
       ...(unmovable && { unmovable }),
+      ...(node !== "" && hasOnlyEphemeralClaims(object) && { hasComplexClaim: true }),
       ...(node !== "" && typeof priority === "number" && priority !== 0 && { priority }),
       ...(delayMs !== undefined && { delayMs }),
       ...(node ? !daemon && !hasSuccessor(read) && { noSuccessor: true } : beyondShape(object)),
