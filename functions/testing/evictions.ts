@@ -67,6 +67,10 @@ export function createFakeOwners(
   };
 }
 
+/** Judges each pod by itself, without the room on other machines. */
+export const whyPodsStay: Evictions["whyPodsStay"] = async (_machine, pods) =>
+  reasonsOf(fatesOf({ nodes: [], evictsEarly: true, canFence: true }, pods));
+
 /** The port `evictions` without a store: only the configuration and the fake restrictions forbid an eviction. */
 export function createFakeEvictions(
   cluster: Cluster,
@@ -80,8 +84,7 @@ export function createFakeEvictions(
       if (evictAfter === undefined) return "it has no evictAfter";
       return trust === "auto" ? await restrictions.whyLeftAlone(machine) : `its trust is ${trust}`;
     },
-    whyPodsStay: async (machine, pods) =>
-      reasonsOf(fatesOf({ nodes: [inventory.machine(machine).node], evictsEarly: true, canFence: true }, pods)),
+    whyPodsStay,
     note: async (machine, lease) => void leases.set(machine, lease),
     async whyCordonStays(machine, node) {
       if (!node || !hasEvictionCordon(node, inventory.site)) return "it has no cordon of an early eviction";

@@ -1,6 +1,8 @@
 // A site's test may pass handwritten ports that were made for an earlier release. Such ports lack newer members that the runbooks require.
+
 import { type FunctionSpec, UnsupportedError } from "#events";
 import type { PublicPorts } from "../shared/define/define.ts";
+import { whyPodsStay } from "./evictions.ts";
 
 const nothing = async (): Promise<undefined> => undefined;
 
@@ -19,9 +21,10 @@ function completeTalos(talos: PublicPorts["talos"]): object {
 }
 
 function complete(ports: Partial<PublicPorts>): never {
-  const { history, restrictions, talos } = ports;
+  const { evictions, history, restrictions, talos } = ports;
   return {
     ...ports,
+    evictions: evictions && withMissing(evictions, { whyPodsStay }),
     history: history && withMissing(history, { eventAgo: nothing, life: nothing, noteLife: nothing, apiOutageDuringLoss: nothing }),
     restrictions: withMissing(restrictions, { trials: { of: nothing }, recordCheck: nothing, quarantineForCheck: nothing }),
     talos: talos && completeTalos(talos),

@@ -86,9 +86,8 @@ export interface Ports {
 }
 
 /** The ports that public fragments accept, and all code that they call. */
-export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines" | "evictions" | "manualFences">, ExtendedPorts {
+export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines" | "manualFences">, ExtendedPorts {
   readonly baselines?: Baselines | undefined;
-  readonly evictions?: Evictions | undefined;
   readonly manualFences?: ManualFences | undefined;
 }
 

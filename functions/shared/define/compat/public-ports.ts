@@ -1,6 +1,7 @@
 // biome-ignore-all format: one name to a line would fill pages
 // The ports as the public API declares them. A member that was added to a released port is optional here, so that ports that were written
 // by hand for an earlier release still compile. Private code uses the ports themselves, where these members are required.
+
 import type { ClusterChecks } from "#adapters/checks/port.ts";
 import type { Cluster, Kubeconfig } from "#adapters/cluster/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
@@ -13,6 +14,7 @@ import type { Fences } from "../../fleet/fences.ts";
 import type { History } from "../../fleet/history.ts";
 import type { MachineRestrictions } from "../../fleet/restrictions.ts";
 import type { Shed } from "../../fleet/shed.ts";
+import type { Evictions } from "../../ports/evictions.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
@@ -39,6 +41,7 @@ interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences"
 export interface ExtendedPorts {
   readonly cluster: PublicCluster;
   readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval">;
+  readonly evictions?: Optional<Evictions, "whyPodsStay"> | undefined;
   readonly os: Optional<Os, "hasAddress">;
   readonly talos: PublicTalosMachines;
   readonly configs: Optional<MachineConfigs, "versions" | "digests" | "duplicates" | "virtualAddresses" | "undeclared"
