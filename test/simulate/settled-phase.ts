@@ -183,7 +183,11 @@ export async function playSettledPhase(phase: SettledPhase, stage: Stage): Promi
   let status = await statusNow(scene);
   // A missed call leaves the readiness unknown until the next reading.
   const isUnread = (box?: FakeMachine) => box && scene.bmcs.missedBy(box.name) > 0 && readinessIn(status, box.name).state === "unknown";
-  for (let minute = 0; minute < nextReadingMinutes && isUnread(machineToHang(phase, scene)); minute += 1) {
+  // Meanwhile, a machine that also has outlets would ask before it uses them.
+  const fallsBack = ({ facts, name }: FakeMachine) =>
+    facts.mains && scene.bmcs.missedBy(name) > 0 && readinessIn(status, name).code === "bmc-unreachable";
+  const awaitsReading = () => isUnread(machineToHang(phase, scene)) || candidates(scene).some(fallsBack);
+  for (let minute = 0; minute < nextReadingMinutes && awaitsReading(); minute += 1) {
     if (!(await pass(minuteMs))) return undefined;
     status = await statusNow(scene);
   }
