@@ -12,9 +12,10 @@ export interface Storage {
   ): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true; readonly unchecked?: true }>;
   /**
    * The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. Without
-   * `onlyKnown`, that includes the Nodes that may hold storage which Lightsout cannot check.
+   * `onlyKnown`, that includes the Nodes that may hold storage which Lightsout cannot check. Without `isFresh`, the first volume
+   * of such storage may go unnoticed for an hour.
    */
-  nodes(signal?: AbortSignal, filter?: { readonly onlyKnown: boolean }): Promise<ReadonlyMap<string, string>>;
+  nodes(signal?: AbortSignal, filter?: { readonly onlyKnown: boolean; readonly isFresh?: boolean }): Promise<ReadonlyMap<string, string>>;
   /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
   lostWithNode(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
   /** What the permanent loss of this Node does to the storage. Throws if that is unknown. */

@@ -1,4 +1,4 @@
-import { abridged, type Clock, explain, LightsoutError } from "#events";
+import { abridged, type Clock, explain, ignoreDeviceFailure, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
 import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
 import { cephOsds, longhornDisks } from "./devices.ts";
@@ -6,7 +6,7 @@ import { readOtherLayouts } from "./longhorn-shards.ts";
 import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 import { cephRemoval, longhornRemoval } from "./removal.ts";
-import { describeUnchecked, uncheckedNodes, uncheckedWarning } from "./unchecked.ts";
+import { createUncheckedNodes, describeUnchecked, uncheckedWarning } from "./unchecked.ts";
 
 export type { ReadObjects };
 
@@ -42,12 +42,15 @@ export function createStorage(options: {
       });
     return found.flatMap((items) => items ?? []);
   };
-  const wipeWarning: Storage["wipeWarning"] = async (signal) => (kind === "auto" ? uncheckedWarning(readObjects, signal) : undefined);
+  const uncheckedNodes = createUncheckedNodes(readObjects, clock);
+  // A rebuild may be what repairs the API, so a failed reading must not stop it.
+  const wipeWarning: Storage["wipeWarning"] = async (signal) =>
+    kind === "auto" ? uncheckedWarning(readObjects, signal).catch(ignoreDeviceFailure) : undefined;
   return {
     wipeWarning,
     async nodes(signal, filter) {
       const known = await readEach((name) => holders[name](readObjects, signal));
-      return new Map([...(kind === "auto" && !filter?.onlyKnown ? await uncheckedNodes(readObjects, signal) : []), ...known]);
+      return new Map([...(kind === "auto" && !filter?.onlyKnown ? await uncheckedNodes(filter?.isFresh === true, signal) : []), ...known]);
     },
     async removalEffects(node, signal) {
       const effects = await readEach((name) => removals[name](readObjects, node, signal));

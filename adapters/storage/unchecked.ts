@@ -1,4 +1,6 @@
 // Storage that replicates across Nodes, and whose health Lightsout cannot read. The drivers of the PersistentVolumes reveal it.
+
+import { type Clock, hourMs } from "#events";
 import { field, textAt } from "../cluster/kubernetes/json.ts";
 import type { ReadObjects } from "./port.ts";
 
@@ -30,7 +32,7 @@ export async function describeUnchecked(readObjects: ReadObjects, signal?: Abort
 }
 
 /** The Nodes that may store such data, each with the reason. Unless a label names them, that is every Node. */
-export async function uncheckedNodes(readObjects: ReadObjects, signal?: AbortSignal): Promise<Map<string, string>> {
+async function uncheckedNodes(readObjects: ReadObjects, signal?: AbortSignal): Promise<Map<string, string>> {
   const found = await findProducts(readObjects, signal);
   const nodes = found.length > 0 ? ((await readObjects("/api/v1/nodes", signal)) ?? []) : [];
   const reasons = new Map<string, string>();
@@ -40,6 +42,20 @@ export async function uncheckedNodes(readObjects: ReadObjects, signal?: AbortSig
       reasons.set(textAt(node, "metadata", "name"), `it may store replicas of ${name}, which Lightsout cannot check`);
   }
   return reasons;
+}
+
+/** Like `uncheckedNodes`, but a cluster without such storage is asked only once an hour, unless the caller needs a fresh answer. */
+export function createUncheckedNodes(
+  readObjects: ReadObjects,
+  clock: Clock,
+): (isFresh: boolean, signal?: AbortSignal) => Promise<Map<string, string>> {
+  let foundNoneAt: number | undefined;
+  return async (isFresh, signal) => {
+    if (!isFresh && foundNoneAt !== undefined && Math.abs(clock.now() - foundNoneAt) < hourMs) return new Map();
+    const nodes = await uncheckedNodes(readObjects, signal);
+    foundNoneAt = nodes.size === 0 ? clock.now() : undefined;
+    return nodes;
+  };
 }
 
 /** The warning before a Node is removed or wiped. The Node may be deleted already, so its labels are not consulted. */

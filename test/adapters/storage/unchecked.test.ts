@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createStorage } from "#adapters/storage/mod.ts";
-import { systemClock } from "#events";
+import { DeviceError, systemClock } from "#events";
 
 function storageWith(driver: string, kind = "auto") {
   const objects = {
@@ -27,4 +27,17 @@ test.each([
 ])("%s with storage: %s needs no precautions", async (driver, kind) => {
   const storage = storageWith(driver, kind);
   expect([(await storage.health()).none, (await storage.nodes()).size, await storage.wipeWarning()]).toEqual([true, 0, undefined]);
+});
+
+test("periodic callers do not list the volumes again, but a sleep does", async () => {
+  const paths: string[] = [];
+  const storage = createStorage({ kind: "auto", clock: systemClock, readObjects: async (path) => void paths.push(path) });
+  for (const isFresh of [false, false, false, true]) await storage.nodes(undefined, { onlyKnown: false, isFresh });
+  expect(paths.filter((path) => path.endsWith("persistentvolumes"))).toHaveLength(2);
+});
+
+test("an API that is down does not stop a wipe", async () => {
+  const down = new DeviceError("LO_CLUSTER_UNREACHABLE", { target: "API", operation: "list", effect: "none" }, "refused");
+  const storage = createStorage({ kind: "auto", clock: systemClock, readObjects: () => Promise.reject(down) });
+  expect(await storage.wipeWarning()).toBeUndefined();
 });
