@@ -12,7 +12,7 @@ import { untaint } from "../shared/steps/service.ts";
 export default defineRunbook(
   {
     id: "untaint",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: fencedNodeBooted,
     acts: ["settle-node"],
