@@ -1,4 +1,4 @@
-import { dayMs, isSameJson, type RuntimeContext, singleRecord } from "#events";
+import { dayMs, isSameJson, type RuntimeContext, type singleRecord } from "#events";
 
 /** One mistake in a rule can affect every alert of a hall, and some of them show what is wrong. */
 export const maxKept = 50;
@@ -12,9 +12,11 @@ export interface KeptAlerts<Finding> {
   current(runtime: Pick<RuntimeContext, "clock" | "picture">): Promise<Finding[]>;
 }
 
-/** Keeps the findings about the newest alerts in one record. `at` is when each alert arrived last. */
-export function keptAlerts<Finding>(key: string): KeptAlerts<Finding> {
-  const record = singleRecord<readonly { readonly id: string; readonly problem: Finding; readonly at: number }[]>("seen", key);
+/** The stored findings. `at` is when each alert arrived last. */
+export type StoredAlerts<Finding> = readonly { readonly id: string; readonly problem: Finding; readonly at: number }[];
+
+/** Keeps the findings about the newest alerts in one record. */
+export function keptAlerts<Finding>(record: ReturnType<typeof singleRecord<StoredAlerts<Finding>>>): KeptAlerts<Finding> {
   return {
     async note({ clock, store }, findings) {
       const at = clock.now();

@@ -11,9 +11,10 @@ import {
   type RuntimeContext,
   readJournal,
   runIdOf,
+  singleRecord,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
-import { type KeptAlerts, keptAlerts } from "./kept-alerts.ts";
+import { type KeptAlerts, keptAlerts, type StoredAlerts } from "./kept-alerts.ts";
 
 /** An alert that was repeated well after its restart. */
 export interface Persisting {
@@ -23,7 +24,8 @@ export interface Persisting {
   readonly run: string;
 }
 
-export const persistingAlerts: KeptAlerts<Persisting> = keptAlerts("alerts.persisting");
+const persistingRecord = singleRecord<StoredAlerts<Persisting>>("seen", "alerts.persisting");
+export const persistingAlerts: KeptAlerts<Persisting> = keptAlerts(persistingRecord);
 
 /** A rule that averages over several minutes keeps firing for that long after its cause has gone. */
 const resolvesWithinMs = 10 * minuteMs;

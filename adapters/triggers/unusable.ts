@@ -1,8 +1,9 @@
-import { lightsout, type Problem, type RuntimeContext } from "#events";
-import { type KeptAlerts, keptAlerts, maxKept } from "./kept-alerts.ts";
+import { lightsout, type Problem, type RuntimeContext, singleRecord } from "#events";
+import { type KeptAlerts, keptAlerts, maxKept, type StoredAlerts } from "./kept-alerts.ts";
 
+const unusableRecord = singleRecord<StoredAlerts<string>>("seen", "alerts.unusable");
 /** The alerts that a rule matches and that made no event, each with the reason. */
-export const unusableAlerts: KeptAlerts<string> = keptAlerts("alerts.unusable");
+export const unusableAlerts: KeptAlerts<string> = keptAlerts(unusableRecord);
 const maxShown = 3;
 
 /** One entry for the attention list while there are alerts that Lightsout should look into and cannot. */

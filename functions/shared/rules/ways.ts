@@ -9,7 +9,7 @@ export const wakesOnly = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can !=
 export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean => wakesOnly(machine) && !machine.mains;
 
 /** Whether one of the machine's outlets is known to have no meter. */
-export const lacksMeter = ({ mains = [] }: Pick<Machine, "mains">): boolean => mains.some(({ isUnmetered }) => isUnmetered);
+const lacksMeter = ({ mains = [] }: Pick<Machine, "mains">): boolean => mains.some(({ isUnmetered }) => isUnmetered);
 
 /** Whether the machine's `bmc` can request a shutdown only if the operating system runs the vendor's agent. */
 export const needsAgent = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can?.includes("needs-agent") === true;

@@ -23,6 +23,7 @@ test("the buckets and keys of the records are a stored format", () => {
   expect(lines.toSorted()).toEqual([
     "seen/* talosRecord",
     "seen/accepted.* acceptancesRecord",
+    "seen/alerts.persisting persistingRecord",
     "seen/alerts.unusable unusableRecord",
     "seen/api-outage.now apiOutageRecord",
     "seen/attention.delays delaysRecord",
