@@ -344,7 +344,15 @@ export type {
 } from "./store/store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store/store.ts";
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store/transfer.ts";
-export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./store/typed-records.ts";
+export {
+  type BucketCopy,
+  bucketCopy,
+  type MachineRecord,
+  machineRecord,
+  machineToken,
+  type SingleRecord,
+  singleRecord,
+} from "./store/typed-records.ts";
 export { withWriteHealth } from "./store/write-health.ts";
 export { limitBytes, readAll, TooLongError } from "./util/byte-limit.ts";
 export type { Ages, AgeTimers, Clock } from "./util/clock.ts";

@@ -1,4 +1,4 @@
-import { dayMs, isSameJson, type RuntimeContext, type singleRecord } from "#events";
+import { dayMs, isSameJson, type RuntimeContext, type SingleRecord } from "#events";
 
 /** One mistake in a rule can affect every alert of a hall, and some of them show what is wrong. */
 export const maxKept = 50;
@@ -16,7 +16,7 @@ export interface KeptAlerts<Finding> {
 export type StoredAlerts<Finding> = readonly { readonly id: string; readonly problem: Finding; readonly at: number }[];
 
 /** Keeps the findings about the newest alerts in one record. */
-export function keptAlerts<Finding>(record: ReturnType<typeof singleRecord<StoredAlerts<Finding>>>): KeptAlerts<Finding> {
+export function keptAlerts<Finding>(record: SingleRecord<StoredAlerts<Finding>>): KeptAlerts<Finding> {
   return {
     async note({ clock, store }, findings) {
       const at = clock.now();

@@ -44,8 +44,7 @@ export function startOperator({ box, clock, lightsout, note, phones, type, world
   const answer = async (message: Message) => {
     await follow(message.advice ?? [], workplace);
     const approval = approvalOf(message);
-    if (!approval) return;
-    prepareWake(box.name, workplace);
+    if (!approval || !(await prepareWake(box.name, workplace))) return;
     record(approval.label, approval.does);
     await phones.press(onCall, message, approval.label);
   };

@@ -1,5 +1,3 @@
-// Plays one failure, and judges it by the fake machines and the operator's phone alone.
-import { cannotBeCut } from "#functions/shared/rules/ways.ts";
 import type { Conditions } from "#test/functions/slow-devices.ts";
 import { type Hardware, wireUp } from "./hardware.ts";
 import { type OperatorLog, startOperator } from "./operator.ts";
@@ -81,18 +79,16 @@ function judge({ box, world }: OrdinaryRig, failure: Failure, outage: Outage): s
   const { forMs, isPermanent = false, needsOnlyCut } = failure;
   const canCut = box.facts.mains !== undefined || box.facts.bmc?.can?.includes("off");
   const healthyAt = forMs ?? Math.min(outage.readyAt, limits.podsMs);
-  // Only a failed wake shows that such a machine never boots. For that wake, the operator powers it off and approves; the fence follows.
-  const failedWake = isPermanent && cannotBeCut(box.facts) ? { cuts: 1, actions: 2 } : { cuts: 0, actions: 0 };
   return brokenAmong({
     "two copies": outage.copies > 1,
     "unsafe act": world.violations().length > 0,
-    "second power cycle": outage.cuts > 1 + failedWake.cuts,
+    "second power cycle": outage.cuts > 1,
     "pods late": outage.podsAt > limits.podsMs,
     "machine late": !isPermanent && outage.backAt > healthyAt + limits.returnMs,
     "nobody notified": isPermanent && !outage.hasOpenAlarm,
     "false all-clear": outage.falseCalmMs > limits.falseCalmMs,
     "advice refused": outage.refusals.length > 0,
-    "too many actions": outage.actions.length > (needsOnlyCut && canCut ? 0 : limits.actions + failedWake.actions),
+    "too many actions": outage.actions.length > (needsOnlyCut && canCut ? 0 : limits.actions),
   });
 }
 

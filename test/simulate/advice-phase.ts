@@ -76,8 +76,8 @@ function createFollower({ scene, story, wrong }: Stage) {
     const answered = (await scene.unfinished()).find(({ run }) => run === action?.target);
     // Each turn of a circle may have a new run.
     if (!readOnly) count(answered ? text.replace(answered.run, `<${answered.function} of ${answered.key}, ${answered.step}>`) : text);
-    if (action?.verb === "approve" && answered && world.ports.inventory.has(answered.key))
-      prepareWake(answered.key, { ...workplace, onWork, type });
+    const approvesMachine = action?.verb === "approve" && answered && world.ports.inventory.has(answered.key);
+    if (approvesMachine && !(await prepareWake(answered.key, { ...workplace, onWork, type }))) return;
     const healthy = new Map(world.machines().flatMap((box) => (isWell(box, scene) ? [[box.name, { ...box.did }] as const] : [])));
     const olderRuns = observed.runs.size;
     const typed = await typeCommand(text, scene);

@@ -45,7 +45,7 @@ export async function wakeLost(machine: string, run: Step, ports: Ports): Promis
 
 const afterWake = { done: "woken", already: "back", "left-undone": "down" } as const satisfies Record<ActOutcome["result"], string>;
 
-/** An operator who finds the machine dead need not wait for a wake to fail, so the question also offers the manual fence. */
+/** An operator who finds the machine hung or dead need not wait for a wake to fail, so the question also offers the manual fence. */
 async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<string> {
   const { manualFences } = ports;
   const stuck = await step.run("offer a manual fence", async (signal) => {
@@ -54,8 +54,8 @@ async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<
     await manualFences.set(machine, { fenceRequest: step.self.run });
     return listed(pods);
   });
-  const ask =
-    `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached. Lightsout can only wake it. ` +
-    "Check that nobody is working on it, and power it off manually if it is hung. Wake it now?";
-  return stuck === null ? ask : `${ask} If it is dead, ${unplugText}, then free ${stuck} with: ${commandText(confirmOffCommand(machine))}`;
+  const state = `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached`;
+  const ask = `${state}. Lightsout can only wake it. Check that it is off, and that nobody is working on it. Wake it now?`;
+  if (stuck === null) return `${ask} If it is hung, power it off manually first`;
+  return `${ask} If it is hung or dead, do not approve: ${unplugText}, then free ${stuck} with ${commandText(confirmOffCommand(machine))}`;
 }

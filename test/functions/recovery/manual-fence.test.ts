@@ -91,7 +91,7 @@ test("the wait for the repair outlasts the attestation and the run's timeout, an
 test("a dead machine can be confirmed instead of woken", async () => {
   const { box, expectReturn, reaches, rig, unplugAndConfirm } = await start({ switchedBy: "wol" });
   const run = await lost(rig);
-  await shows(rig, run, "If it is dead, unplug every power cord");
+  await shows(rig, run, "If it is hung or dead, do not approve: unplug every power cord");
   await unplugAndConfirm();
   await reaches("plug-in");
   expect([box.volumes, box.writes]).toEqual([[], []]);
