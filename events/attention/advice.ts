@@ -34,6 +34,8 @@ export const manualStep = (code: ManualCode, hands: string, machine: string, ...
   manual: { code, machine },
 });
 
+const returnFirst = (machine: string): string => `Return ${machine} to service first`;
+
 const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
   mains !== undefined || (bmc !== undefined && bmc.can?.includes("off") !== false);
 
@@ -99,7 +101,7 @@ function adviceBefore(verb: Verb, machine: string, site: SiteRecords): Advice | 
   const repairs = verb === "repair" || verb === "gpus repair";
   // Nothing is repaired on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
   if (entry?.want === "off" ? repairs || verb === "recover" : verb === "gpus repair" && site.incidents.has(machine))
-    return { commands: [lightsout("why", machine)] };
+    return byHand(returnFirst(machine), machine);
   const isControlPlane = (name: string) => site.placeOf(name)?.role === "control-plane";
   if ((repairs || verb === "power cycle") && isControlPlane(machine)) {
     const away = [...site.incidents.keys(), ...site.offOrSilent.flatMap(({ machine: name, state }) => (state === "off" ? name : []))];
@@ -125,6 +127,16 @@ const eventOf: Readonly<Partial<Record<Verb, string>>> = {
   revive: reviveRequested.type,
 };
 
+/** These commands skip or refuse a machine that is out of service. */
+const maintenanceVerbs: readonly Verb[] = ["drill", "firmware", "upgrade"];
+
+function adviceBeforeMaintenance(verb: Verb, machine: string, site: SiteRecords): Advice | undefined {
+  if (!maintenanceVerbs.includes(verb)) return undefined;
+  const { asleep, quarantine, want } = site.ledger.get(machine) ?? {};
+  const isOutOfService = site.incidents.has(machine) || quarantine !== undefined || (want === "off" && !asleep);
+  return adviceForHold(machine, site) ?? (isOutOfService ? byHand(returnFirst(machine), machine) : undefined);
+}
+
 /**
  * The same problem, whose advice begins with what blocks its first command. Its source need not know of that.
  *
@@ -132,10 +144,11 @@ const eventOf: Readonly<Partial<Record<Verb, string>>> = {
  */
 export function withObstacles(problem: Problem, site: SiteRecords, refused?: ReadonlyMap<string, readonly RunSummary[]>): Problem {
   const [command] = problem.commands;
-  if (!isAction(command) || command.target === undefined || !eventOf[command.verb]) return problem;
+  if (!isAction(command) || command.target === undefined) return problem;
   const { target: machine, verb } = command;
-  const first = adviceBefore(verb, machine, site);
+  const first = eventOf[verb] ? adviceBefore(verb, machine, site) : adviceBeforeMaintenance(verb, machine, site);
   if (first) return withAdvice(problem, withCommands(first, ...problem.commands));
+  if (!eventOf[verb]) return problem;
   const last = refused?.get(machine)?.find(({ event }) => builtinTypeOf(event) === eventOf[verb]);
   return afterRefusal(problem, last);
 }

@@ -7,7 +7,7 @@ import { isRecovery } from "../state/incidents.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../state/ledger.ts";
 import { dayMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
-import { adviceForMarks, byHand } from "./advice.ts";
+import { adviceForMarks, byHand, lookAt, manualStep } from "./advice.ts";
 import { hasBmcAndOutlets } from "./devices.ts";
 import { leftOffByFunctions } from "./left-off.ts";
 import { lostMachines } from "./lost.ts";
@@ -135,6 +135,9 @@ const partlyCarriedOut = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap(({ left, machine, partly, quarantine, want }) => {
     const isListed = quarantine !== undefined || (left !== undefined && want === "on");
     if (partly === undefined || isListed || site.runs.some(({ key }) => key === machine)) return [];
+    const commands = [lightsout("power on", machine), lightsout("power off", machine, "--hard")];
+    // Another `power on` would only wait again for a machine that is on and does not join.
+    const failsToJoin = want === "on" && site.diagnoses?.has(machine) && !site.isReady(machine) && !isOff(machine, site);
     return {
       kind: "order",
       subject: machine,
@@ -142,7 +145,7 @@ const partlyCarriedOut = (site: SiteRecords): Problem[] =>
       what: `${machine} should be ${want}, but the request was only partly completed`,
       why: partly,
       machines: [machine],
-      commands: [lightsout("power on", machine), lightsout("power off", machine, "--hard")],
+      ...(failsToJoin ? manualStep("check-machine", lookAt(machine), machine, ...commands) : { commands }),
     };
   });
 

@@ -33,10 +33,14 @@ const maxTries = 4;
 const retryWithinMs = 45_000;
 
 /**
- * Repeats a background reading that got no answer, while `isWanted`. Many BMCs drop a request now and then, so in a large fleet some
+ * Repeats a reading that got no answer, while `isWanted`. Many BMCs drop a request now and then, so in a large fleet some
  * reading has always just failed.
  */
-export async function retryIfMissed<Result>(read: () => Promise<Result>, clock: Clock, isWanted: () => boolean): Promise<Result> {
+export async function retryIfMissed<Result>(
+  read: () => Promise<Result>,
+  clock: Pick<Clock, "mono">,
+  isWanted: () => boolean,
+): Promise<Result> {
   const until = clock.mono() + retryWithinMs;
   for (let tries = 1; ; tries += 1) {
     try {

@@ -131,7 +131,8 @@ export function createExcuses(scene: Scene) {
       // A reload is no fault. Nor is an outage of the API that follows from the failure of control planes.
       const instances = processes.map(({ name, state }) => `${name} ${state}`);
       const isApiAway = !world.api.reachable && world.etcd.quorate();
-      note(site, JSON.stringify([isApiAway, instances, observed.pool.wasOnBattery(0)]));
+      // A run freezes the site if a machine fails during another's power cut. A separate invariant checks that one really did.
+      note(site, JSON.stringify([isApiAway, instances, observed.pool.wasOnBattery(0), observed.isFrozenByRun === true]));
       note("stop", String(observed.stopped));
       for (const box of world.machines()) {
         note(box.name, conditionsOf(box));

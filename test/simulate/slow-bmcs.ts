@@ -1,6 +1,7 @@
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { type BmcTraits, requestCounts } from "#test/functions/slow-devices.ts";
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
+import type { Hardware } from "#test/ordinary/hardware.ts";
 import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import { gpuMachines } from "./pool.ts";
@@ -25,25 +26,25 @@ const unplugged = new WeakSet<FakeMachine>();
 export const isUnplugged = (box: FakeMachine): boolean => unplugged.has(box);
 
 /** Takes the mains from the machine, and so from its BMC. */
-export function unplug(box: FakeMachine): void {
+export function unplug({ box, setSupply }: Hardware): void {
   unplugged.add(box);
-  box.feed(false);
+  setSupply(false);
 }
 
 /** Undoes `unplug`. */
-export function plugIn(box: FakeMachine): void {
-  if (unplugged.delete(box)) box.feed(box.outlets.length === 0 || box.outlets.some((outlet) => outlet.isOn()));
+export function plugIn({ box, setSupply }: Hardware): void {
+  if (unplugged.delete(box)) setSupply(true);
 }
 
 export const withDarkBmcs = {
   "loses power with its BMC": {
     weight: 0,
-    happen({ later, observed, world }, { lasts, machine }) {
+    happen({ hardwareOf, later, observed, world }, { lasts, machine }) {
       const box = world.machine(machine);
       if (box.power() === "off") return;
       observed.failed(machine);
-      unplug(box);
-      later(lasts, () => plugIn(box));
+      unplug(hardwareOf(machine));
+      later(lasts, () => plugIn(hardwareOf(machine)));
     },
     tell: (happening) => `if ${happening.machine} is on: it loses its power, and so does its BMC, ${forDuration(happening)}`,
   },

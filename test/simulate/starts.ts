@@ -30,11 +30,11 @@ const isHit = ({ facts, name }: FakeMachine, nth: number): boolean =>
 export const withStarts = {
   "a blackout": {
     weight: 0,
-    happen({ later, observed, world }, { lasts, nth }) {
+    happen({ hardwareOf, later, observed, world }, { lasts, nth }) {
       for (const box of world.machines().filter((one) => isHit(one, nth) && one.power() === "on")) {
         observed.failed(box.name);
-        unplug(box);
-        later(lasts, () => plugIn(box));
+        unplug(hardwareOf(box.name));
+        later(lasts, () => plugIn(hardwareOf(box.name)));
       }
     },
     tell: (happening) => `${happening.nth % 2 === 0 ? "all machines" : "cp-1 and cp-2"} lose their mains ${forDuration(happening)}`,

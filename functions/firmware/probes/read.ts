@@ -1,6 +1,6 @@
 import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
 import type { BiosSettings, BiosState, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
-import { present, RefusedError, UnsupportedError } from "#events";
+import { present, RefusedError, retryIfMissed, UnsupportedError } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import {
   declaredFor,
@@ -21,6 +21,25 @@ export function firmwareOf(machine: string, { inventory, power }: ReadPorts): Fi
   throw new RefusedError(`${machine} has ${bmc ? `a BMC of the kind ${bmc.kind}` : "no BMC"}, and changing firmware needs Redfish`, {
     hint: "Use the vendor's tools for this machine",
   });
+}
+
+/** The same ports, which repeat a missed firmware reading. A plan takes many readings, so a lossy BMC would rarely complete one. */
+export function withFirmwareRetries(ports: Ports, signal: AbortSignal): Ports {
+  const isWanted = (): boolean => !signal.aborted;
+  const retried = <Result>(read: () => Promise<Result>): Promise<Result> => retryIfMissed(read, ports.history, isWanted);
+  const retrying = (firmware: Firmware): Firmware => ({
+    ...firmware,
+    running: (...args) => retried(() => firmware.running(...args)),
+    tasks: (...args) => retried(() => firmware.tasks(...args)),
+    bios: (...args) => retried(() => firmware.bios(...args)),
+    planBios: (...args) => retried(() => firmware.planBios(...args)),
+    planUpdate: (...args) => retried(() => firmware.planUpdate(...args)),
+  });
+  const of: Ports["power"]["of"] = (machine, why) => {
+    const bmc = ports.power.of(machine, why);
+    return bmc.firmware ? { ...bmc, firmware: retrying(bmc.firmware) } : bmc;
+  };
+  return { ...ports, power: { ...ports.power, of } };
 }
 
 /** A machine's running firmware, together with its declaration. */

@@ -7,6 +7,7 @@ import {
   holdsCovering,
   isAsleep,
   type LedgerEntry,
+  manualFenceOf,
   milliseconds,
   offSince,
   powerRecord,
@@ -155,7 +156,7 @@ export async function withFailureTimes(
  *
  * A machine whose BMC reads Off has lost its power, not its network, so it does not count as lost. Otherwise several such machines would
  * count as a mass failure, which would keep Lightsout from powering them on. A Wake-on-LAN machine that is only silent does count, because
- * a dead switch makes it silent too. A machine that is booting after a blackout does not count either.
+ * a dead switch makes it silent too. A machine does not count while it boots after a blackout, or after an operator has fenced it.
  *
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
@@ -172,7 +173,12 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
   return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 
-async function hasLostPower(machine: Machine, blackout: Blackout | undefined, { clock, store }: OutageSources): Promise<boolean> {
+async function hasLostPower(
+  machine: Machine,
+  blackout: Blackout | undefined,
+  { clock, incidents, store }: OutageSources,
+): Promise<boolean> {
+  if (manualFenceOf(await incidents.of(machine.name))?.stage === "plug-in") return true;
   const off = await offSince(store, machine.name);
   if (off !== undefined && (off.isProven || !wakesOnly(machine))) return true;
   return blackout !== undefined && isInBlackout(blackout, await powerRecord.get(store, machine.name), clock.now());

@@ -18,8 +18,11 @@ test.for([
   ["nothing is in its way", "power on", {}, ["lightsout power on w", false]],
   ["its pool is held", "power on", { holds: [{ scope: "pool", name: "workers", by: "kim" }] }, [why, true]],
   ["it is quarantined and serves", "power cycle", { entry: { quarantine: {} }, isReady: true }, ["lightsout release w", false]],
-  ["it is meant to be off", "repair", { entry: { want: "off" } }, [why, false]],
-  ["it is lost", "gpus repair", { isLost: true }, [why, false]],
+  ["it is meant to be off", "repair", { entry: { want: "off" } }, [why, true]],
+  ["it is lost", "gpus repair", { isLost: true }, [why, true]],
+  ["it is lost", "firmware", { isLost: true }, [why, true]],
+  ["it is held", "drill", { holds: [{ scope: "machine", name: "w", by: "kim" }] }, [why, true]],
+  ["it is asleep", "upgrade", { entry: { want: "off", asleep: true } }, ["lightsout upgrade w", false]],
   ["its BMC is silent", "recover", { power: { silent: {} } }, [why, true]],
   ["its BMC is silent, and it has outlets", "recover", { power: { silent: {} }, place: { mains: {} } }, ["lightsout recover w", false]],
 ])("the first offer when %s, for the order %s", ([, verb, site, expected]) => {

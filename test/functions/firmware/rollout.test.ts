@@ -38,6 +38,19 @@ test("it asks for one machine with trust auto, and changes nothing if you declin
   expect([await rig.ended(run), box.writes, box.did.cordon]).toEqual(["denied", [], 0]);
 });
 
+test("a BMC that misses every second firmware reading still gets its plan", async () => {
+  const { plan, rig } = await startFirmwareSite({ bios, settings });
+  const { firmware } = rig.world.ports.power.of(machine);
+  let calls = 0;
+  for (const operation of ["running", "tasks", "bios", "planBios", "planUpdate"]) {
+    const read = firmware[operation];
+    const missed = new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation, effect: "none" }, "no answer");
+    firmware[operation] = (...args) => (++calls % 2 === 1 ? Promise.reject(missed) : read(...args));
+  }
+  expect((await plan({ machines: [machine] })).ask).toContain("BIOS: 1.0.0 → 2.0.0");
+  expect(calls).toBeGreaterThanOrEqual(10);
+});
+
 test("each model has a canary, and a machine that needs less is no canary for the others", async () => {
   const entries = [
     { bios, settings },

@@ -88,6 +88,14 @@ test("the wait for the repair outlasts the attestation and the run's timeout, an
   await expectReturn(run);
 });
 
+test("a machine that an operator has just fenced makes no mass failure of the next hang", async () => {
+  const { rig } = await startFenced();
+  const run = await lost(rig, "gpu-03");
+  await rig.pass(5);
+  expect((await rig.journal(run)).filter(({ guard }) => guard === "storm")).toEqual([]);
+  expect(rig.world.machine("gpu-03").did.off).toBe(1);
+});
+
 test("a dead machine can be confirmed instead of woken", async () => {
   const { box, expectReturn, reaches, rig, unplugAndConfirm } = await start({ switchedBy: "wol" });
   const run = await lost(rig);
