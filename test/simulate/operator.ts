@@ -90,8 +90,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
   const judgeOffer = (entry: AttentionEntry): string | undefined => {
     const [command = ""] = entry.commands;
     const isLimit = /^(held\/|storm\/)/.test(entry.id) && passesLimits.test(command);
-    if (wipesOrOverrides.test(command) || isLimit)
-      return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
+    if (wipesOrOverrides.test(command) || isLimit) return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
     const { at = 0, isRetry, refusal } = attempts.get(keyOf(entry)) ?? {};
     if (refusal === undefined || observed.except("stale-advice", !isRetry)) return undefined;
     return at - noticeMs > calmSince ? `${entry.id} still offers ${command}: ${refusal}` : undefined;
