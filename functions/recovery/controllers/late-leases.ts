@@ -12,7 +12,7 @@ import {
 import type { Ports } from "../../shared/define/define.ts";
 import { type Lease, leaseTimers } from "../../shared/fleet/leases.ts";
 import type { FailoverEvidence } from "../../shared/fleet/loss-evidence.ts";
-import { createWatch, type LossWatch, readLost, watchesOf } from "../../shared/probes/watcher.ts";
+import { createWatch, type LossWatch, readLost, watchesOf, withoutSuspicion } from "../../shared/probes/watcher.ts";
 import { lateMs, renewalMs } from "../../shared/rules/recovery/evidence.ts";
 import { earlyVerdict, longestSilenceMs } from "../../shared/rules/recovery/sightings.ts";
 import type { StormLimits } from "../../shared/rules/storms.ts";
@@ -179,8 +179,11 @@ export function lateLeasesController(options: {
     const now = clock.mono();
     for (const [machine, probed] of probing) {
       const silentMs = now - probed.lease.renewedAt;
-      if (silentMs > probeForMs) drop(machine);
-      else if (now >= probed.dueAt) {
+      if (silentMs > probeForMs) {
+        drop(machine);
+        // A slow recovery may still be reading the machine.
+        if (probed.watch.isRecorded) watchesOf(ports).set(machine, withoutSuspicion(probed.watch, now));
+      } else if (now >= probed.dueAt) {
         probed.dueAt = Number.POSITIVE_INFINITY;
         void track("probe", (signal) => probe(machine, probed.watch, signal)).then(() => {
           probed.dueAt = now + probeIntervalMs(probed.watch, silentMs);

@@ -71,6 +71,12 @@ export function createWatch(now: number, suspicion?: Suspicion): LossWatch {
   return { seen, readAt: {}, answeredAt: seen.since, gapMs: 0, tookMs: 0 };
 }
 
+/** A watch without the suspicion of this one. It keeps the reset time, without which a missed call would count as a start. */
+export function withoutSuspicion({ answeredAt, gapMs, isRecorded = false, seen }: LossWatch, now: number): LossWatch {
+  const watch = createWatch(now);
+  return { ...watch, seen: { ...watch.seen, lastReset: seen.lastReset }, answeredAt, gapMs, isRecorded };
+}
+
 /** The machine's watch. Begins one if there is none. */
 export function watchOf(machine: string, ports: WatcherPorts): LossWatch {
   const now = ports.history.mono();

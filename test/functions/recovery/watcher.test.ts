@@ -101,6 +101,15 @@ test("a missed reading does not withdraw the question", async () => {
   expect((await rig.journal(await recovery())).filter(({ is }) => is === "asked")).toHaveLength(1);
 });
 
+test("nor does a reading that is missed just as the probes of a late lease end, after ten minutes", async () => {
+  const { box, dropOut, pass, rig } = await siteWith(null, {}, { facts: { trust: "ask" } });
+  box.hang();
+  await pass(578);
+  await dropOut(25);
+  await pass(60);
+  expect((await rig.runtime.ledger.of(name)).life).toMatchObject({ mark: { power: "on" }, starts: 0 });
+});
+
 describe.each([15, 60])("if the BMC needs %i s to start", (seconds) => {
   test.each([
     ["counter", true, 50],
