@@ -139,8 +139,10 @@ function withNextStep(one: DiagnosedMachine, problem: Problem): Problem {
 export function withAdviceOf<Advised extends Advice>(one: DiagnosedMachine, advice: Advised): Advised {
   // A quarantine must be released first, and its own advice says when.
   if (one.isQuarantined && one.fix !== "manual") return advice;
-  // A recovery refuses a machine that answers.
-  const others = advice.commands.filter((command) => !(isForRepair(one) && isCommand(command, "recover", one.machine)));
+  // A recovery refuses a machine that answers, and a misconfigured machine fails in the same way after any restart.
+  const isFutile = (command: Command): boolean =>
+    one.is === "misconfigured" ? isRestartOf(one.machine, command) : isForRepair(one) && isCommand(command, "recover", one.machine);
+  const others = advice.commands.filter((command) => !isFutile(command));
   return withAdvice(advice, withCommands(one.advice, ...others));
 }
 
@@ -156,11 +158,13 @@ function withPowerOnLater(problem: Problem, diagnoses: Diagnoses): Problem {
   return { ...problem, why, commands: [lightsout("why", one.machine), ...problem.commands] };
 }
 
+const isRestartOf = (machine: string, command: Command): boolean =>
+  isCommand(command, "recover", machine) || isCommand(command, "power cycle", machine);
+
 /** Removes the commands that would power-cycle machines whose next boot fails in the same way. */
 function withoutRestarts(problem: Problem, diagnoses: Diagnoses): Problem {
   const misconfigured = problem.machines.filter((machine) => diagnoses.get(machine)?.is === "misconfigured");
-  const restarts = (command: Command): boolean =>
-    misconfigured.some((machine) => isCommand(command, "recover", machine) || isCommand(command, "power cycle", machine));
+  const restarts = (command: Command): boolean => misconfigured.some((machine) => isRestartOf(machine, command));
   const others = problem.commands.filter((command) => !restarts(command));
   return others.length === problem.commands.length ? problem : { ...problem, commands: [lightsout("why", misconfigured[0]), ...others] };
 }

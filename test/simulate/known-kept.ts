@@ -7,7 +7,7 @@ const hour = 3600;
 /** Open defects. Each history fails without its exception. When a defect is fixed, delete the exception and move the history to `mended`. */
 export const known: Readonly<Record<KnownDefect, ShortHistory>> = {
   "two-faults": lasting(
-    22,
+    28,
     [happening(110, "a part fails", "worker-1", hour, 3), happening(120, "its kubelet dies", "worker-1", hour, 3)],
     withOperator(),
   ),

@@ -55,7 +55,7 @@ async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<
     return listed(pods);
   });
   const state = `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached`;
-  const ask = `${state}. Lightsout can only wake it. Check that it is off, and that nobody is working on it. Wake it now?`;
+  const ask = `${state}. Lightsout can only wake it. Check it first, because somebody may be working on it. Wake it now?`;
   if (stuck === null) return `${ask} If it is hung, power it off manually first`;
   return `${ask} If it is hung or dead, do not approve: ${unplugText}, then free ${stuck} with ${commandText(confirmOffCommand(machine))}`;
 }
