@@ -1,7 +1,7 @@
 import type { Problem } from "../problems/problem.ts";
 import { manualFenceText } from "../state/manual-fence.ts";
 import { minuteMs } from "../util/duration.ts";
-import { hasManualFence, isOperatorFencing } from "./manual-fences.ts";
+import { hasManualFence, isOperatorFencing, withDeviceError } from "./manual-fences.ts";
 import { nextActionOfGroup } from "./next-action.ts";
 import { groupByPlace, isOff, isRecoveryReplaced, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -32,7 +32,7 @@ export function lostMachines(site: SiteRecords, unattended: (machine: string) =>
   return groupByPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => {
     const fence = first.manualFence && manualFenceText(first.machine, first.manualFence);
     const waitsForPerson = found.machines.every((name) => stopped.has(name) || needsCheck(name));
-    const cause = fence?.why ?? first.last?.why;
+    const cause = fence ? withDeviceError(fence.why, first.machine, site) : first.last?.why;
     return {
       ...found,
       severity: severityOfDown(found.machines, site),

@@ -1,5 +1,6 @@
 import { type Problem, problemId } from "../problems/problem.ts";
 import { type ManualFence, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
+import { runsOf } from "./machine-runs.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -39,10 +40,17 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
   });
 }
 
+/** Adds the error of the machine's BMC or outlets. If they still report the power state, only the recovery has seen an error. */
+export function withDeviceError(why: string, machine: string, site: SiteRecords): string {
+  const { cause, run } = site.incidents.get(machine)?.manualFence ?? {};
+  if (cause !== "silent-bmc" && cause !== "silent-outlets") return why;
+  const error = site.power.get(machine)?.silent?.why ?? runsOf(machine, site).find((one) => one.run === run)?.stalled;
+  return error === undefined ? why : `${why} (${error})`;
+}
+
 /** A fenced machine becomes urgent again if its workloads fail elsewhere. That alert must not just repeat that no pod waits. */
 function withUrgentDetail(why: string, machine: string, { pods, stage }: ManualFence, site: SiteRecords): string {
-  const error = site.power.get(machine)?.silent?.why;
-  if (stage === "unplug" && error !== undefined) return `${why} (${error})`;
+  if (stage === "unplug") return withDeviceError(why, machine, site);
   if (stage !== "plug-in" || pods.length > 0) return why;
   return site.placeOf(machine)?.role === "control-plane"
     ? `${why}, but the cluster is missing a control plane`

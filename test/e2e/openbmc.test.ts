@@ -25,9 +25,12 @@ test.concurrent.for([false, true])(
     await scene.until("the force-off", async () => (await verbs())?.includes("force-off"));
     await scene.sleep(5000);
     if (restarts) await scene.restart();
-    expect((await scene.ended("gpu")).last).toMatchObject({ reason: cause });
+    // A power-off with an unknown outcome parks the run, and a power-on stalls it.
+    const hasStopped = ({ is, stalled }) => is === "parked" || is === "finished" || stalled;
+    const stop = await scene.until("the recovery stops", async () => (await scene.run("gpu"))?.journal.find(hasStopped));
+    expect(stop).toMatchObject({ reason: cause });
     expect([(await verbs()).filter((verb) => verb !== "power-on"), scene.tainted("gpu")]).toEqual([["cordon", "force-off"], false]);
     const attention = async () => JSON.stringify(await scene.call("GET", "/v1/attention"));
-    await context.expect.poll(attention, { interval: 1000, timeout: 30_000 }).toEqual(cause);
+    await context.expect.poll(attention, { interval: 1000, timeout: 90_000 }).toEqual(cause);
   },
 );

@@ -173,7 +173,7 @@ test("a recovery that waits is listed, also if the BMC answers every call but on
   bmc.activity = () => Promise.reject(new DeviceError("LO_BMC_REFUSED", { target: name, operation: "read tasks", effect: "none" }, "500"));
   box.hang();
   await pass(900);
-  expect(await rig.runtime.attention.all()).toMatchObject([{ machines: [name], what: expect.stringContaining("read tasks: 500") }]);
+  expect(await rig.runtime.attention.all()).toMatchObject([{ machines: [name], why: expect.stringContaining("read tasks: 500") }]);
   bmc.activity = activity;
   await pass(120);
   expect(JSON.stringify(await rig.runtime.attention.all())).not.toContain("500");
