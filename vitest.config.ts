@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { recycledForks } from "./test/runner/pool.ts";
 import { MixedSequencer, ShuffledSequencer } from "./test/runner/sequencer.ts";
 
 export default defineConfig({
@@ -9,7 +10,7 @@ export default defineConfig({
     testTimeout: 600_000,
     hookTimeout: 600_000,
     expect: { poll: { timeout: 60_000 } },
-    pool: "forks",
+    pool: recycledForks,
     setupFiles: [fileURLToPath(new URL("test/runner/environment.ts", import.meta.url))],
     // The command line prints local times.
     env: { TZ: "UTC" },
