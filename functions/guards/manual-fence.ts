@@ -13,9 +13,9 @@ const unchanged: readonly string[] = ["freeze", "hold", "ledger"];
 const confirmed = allow("an operator has confirmed by name that it is off");
 
 const isManualFence = (intent: ActIntent): boolean =>
-  intent.step.startsWith(manualFencePrefix) &&
   recovers(intent) &&
-  (intent.isLater === true || intent.verb === "cordon" || intent.verb === "taint-out-of-service");
+  (intent.isLater === true || intent.verb === "cordon" || intent.verb === "taint-out-of-service") &&
+  intent.step.startsWith(manualFencePrefix);
 
 /** Adapts a guard for a manual fence. The confirmation is the only approval, and no guard waits for the BMC. */
 export function duringManualFence(guard: BuiltinGuard, ports: Ports, { settings }: GuardSources["runtime"]): BuiltinGuard {

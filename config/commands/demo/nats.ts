@@ -25,9 +25,9 @@ function startServer(parts: Parts): Promise<string> {
   // Debian installs it in /usr/sbin, which only root has on its PATH.
   const folders = (process.env.PATH ?? "").split(delimiter);
   const env = { ...process.env, PATH: [...folders, ...(folders.includes("/usr/bin") ? ["/usr/sbin"] : [])].join(delimiter) };
-  const server = spawn("nats-server", ["--addr", "127.0.0.1", "--port", "-1"], { env, stdio: ["ignore", "ignore", "pipe"] });
-  const closed = new Promise((resolve) => server.once("close", resolve));
-  const stop = (): void => void server.kill("SIGKILL");
+  const child = spawn("nats-server", ["--addr", "127.0.0.1", "--port", "-1"], { env, stdio: ["ignore", "ignore", "pipe"] });
+  const closed = new Promise((resolve) => child.once("close", resolve));
+  const stop = (): void => void child.kill("SIGKILL");
   process.once("exit", stop);
   parts.onClose(() => {
     process.off("exit", stop);
@@ -37,12 +37,12 @@ function startServer(parts: Parts): Promise<string> {
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new LightsoutError("LO_CONFIG", `--nats: nats-server ${why}`, { hint: getServer }));
     let lastLine = "no output";
-    createInterface(server.stderr).on("line", (line) => {
+    createInterface(child.stderr).on("line", (line) => {
       lastLine = line;
       const [, address] = /Listening for client connections on (\S+)/.exec(line) ?? [];
       if (address) resolve(`nats://${address}`);
     });
-    server.on("error", ({ code }: NodeJS.ErrnoException) => fail(code === "ENOENT" ? "is not on your PATH" : `cannot be started: ${code}`));
+    child.on("error", ({ code }: NodeJS.ErrnoException) => fail(code === "ENOENT" ? "is not on your PATH" : `cannot be started: ${code}`));
     void closed.then(() => fail(`has exited: ${lastLine}`));
   });
 }

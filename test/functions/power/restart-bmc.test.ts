@@ -127,10 +127,12 @@ test("a restart works while the cluster is down", async () => {
 describe("while a taint relies on the machine being off", () => {
   async function startFenced() {
     const site = await startFed(server);
+    // The volume delays the power-on until the BMC has hung.
+    site.box.volumes = ["pvc-1"];
     const recovery = await site.lose();
     await site.until("it is tainted", () => site.box.did.taint === 1);
     site.box.bmc.hung = true;
-    await site.ended(recovery);
+    await site.until("the recovery stalls", async () => (await site.summary(recovery))?.stalled !== undefined);
     return { ...site, recovery };
   }
 
@@ -138,7 +140,7 @@ describe("while a taint relies on the machine being off", () => {
     const { clock, order, recovery, result, say, sent, summary, world } = await startFenced();
     const run = await order(restart, { confirm: machine });
     await clock.sleep(minutes);
-    expect((await summary(recovery))?.status).toBe("parked");
+    expect((await summary(recovery))?.stalled).toBeDefined();
     world.api.reachable = reachable;
     await say("run-cancel-requested", { run: recovery });
     expect(await result(run)).toMatch(/refused by fence.*has the out-of-service taint/);
