@@ -169,16 +169,14 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
     return incident?.state === "open" && incident.openedAt > Date.parse(entry.quarantine?.since ?? "");
   });
   const blackout = outage.lost.length === 0 ? undefined : await blackoutRecord.get(sources.store);
-  const lost = await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, blackout, sources)));
+  const tainted = new Set(nodes.filter(({ outOfService }) => outOfService).map(({ machine }) => machine));
+  const isFencedByHand = async ({ name }: Machine): Promise<boolean> =>
+    tainted.has(name) && manualFenceOf(await incidents.of(name))?.stage === "plug-in";
+  const lost = await filterAsync(outage.lost, async (one) => !(await isFencedByHand(one)) && !(await hasLostPower(one, blackout, sources)));
   return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 
-async function hasLostPower(
-  machine: Machine,
-  blackout: Blackout | undefined,
-  { clock, incidents, store }: OutageSources,
-): Promise<boolean> {
-  if (manualFenceOf(await incidents.of(machine.name))?.stage === "plug-in") return true;
+async function hasLostPower(machine: Machine, blackout: Blackout | undefined, { clock, store }: OutageSources): Promise<boolean> {
   const off = await offSince(store, machine.name);
   if (off !== undefined && (off.isProven || !wakesOnly(machine))) return true;
   return blackout !== undefined && isInBlackout(blackout, await powerRecord.get(store, machine.name), clock.now());
