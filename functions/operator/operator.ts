@@ -35,6 +35,7 @@ import {
 import { readReports } from "../gpus/probes/report.ts";
 import type { ConsoleOf } from "../monitoring/crashes/console-sharing.ts";
 import { clearOutages, readReport } from "../monitoring/outages/report.ts";
+import { machinesToRecover } from "../recovery/rules/requested.ts";
 import { createBaselines } from "../repair/controllers/baseline/baselines.ts";
 import type { Ports } from "../shared/define/define.ts";
 import type { StormLimits } from "../shared/rules/storms.ts";
@@ -52,7 +53,7 @@ import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { type JudgedRow, listMachines, type MachineListOptions } from "./machines.ts";
 import { withDrainedPods } from "./planned-drain.ts";
-import { machinesToRecover, withSuspects } from "./planned-recovery.ts";
+import { withSuspects } from "./planned-recovery.ts";
 import { readSiteStatus } from "./readiness/status.ts";
 import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";

@@ -1,19 +1,10 @@
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { recoveriesRequested, recoveryRequested } from "#events";
 import { readSuspects } from "../recovery/controllers/suspect-workloads.ts";
 import { stopAdvice, suspectText } from "../recovery/rules/suspects.ts";
 import { lastRenewal } from "../shared/fleet/leases.ts";
-import { fieldsOf } from "../shared/rules/journals.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 const maxWarnings = 2;
-
-/** The machines of a request for recoveries; empty for any other event. */
-export function machinesToRecover(type: string | undefined, data: unknown): string[] {
-  if (![recoveryRequested, recoveriesRequested].some((request) => request.type === type)) return [];
-  const { machine, machines } = fieldsOf(data);
-  return [machine, machines].flat().filter((name) => typeof name === "string");
-}
 
 /** Warns in the plan of a recovery if its fence would release a workload that may have crashed the machine. */
 export async function withSuspects(plan: PlannedRun, machines: readonly string[], { ports, runtime }: FleetSources): Promise<PlannedRun> {

@@ -125,7 +125,7 @@ describe("lists of runbooks", () => {
     "config/schema/checks.ts": ["upgrade rollout"],
     "config/wire/dashboard.ts": ["etcd-snapshot drift-check"],
     "events/attention/advice.ts": ["wake recover repair revive"],
-    "events/attention/waits.ts": ["node-lost recover"],
+    "events/attention/command-instead.ts": ["node-lost recover"],
     // Clients of the API, which has no traits.
     "adapters/cli/rollout.ts": ["rollout config-rollout firmware-rollout"],
     "adapters/dashboard/page/parts/lines.ts": ["sleep wake power-off"],
