@@ -1,4 +1,5 @@
-import { fieldsOf, recoveriesRequested, recoveryRequested } from "#events";
+import { recoveriesRequested, recoveryRequested } from "#events";
+import { fieldsOf } from "../../shared/rules/journals.ts";
 
 /** The machines of a request for recoveries; empty for any other event. */
 export function machinesToRecover(type: string | undefined, data: unknown): string[] {
