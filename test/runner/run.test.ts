@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { budgetSeconds } from "./selection.ts";
 
 const root = join(import.meta.dirname, "../..");
-const copied = "run retries peers/peer runner/environment runner/reporter runner/selection runner/sequencer runner/times".split(" ");
+const copied = ["vitest.config.ts", "test/run.ts", "test/retries.ts", "test/peers/peer.ts", "test/runner"];
 // Written in pieces, or this file would count as one with peers.
 const moduleTag = ["// @module", "tag peer"].join("-");
 const tagged = `{ ${"tags"}: ["peer"] }`;
@@ -19,7 +19,8 @@ function createCheckout(tests, times = {}) {
     mkdirSync(dirname(join(folder, file)), { recursive: true });
     writeFileSync(join(folder, file), text, { mode: 0o700 });
   };
-  for (const file of ["vitest.config.ts", ...copied.map((name) => `test/${name}.ts`)]) cpSync(join(root, file), join(folder, file));
+  const filter = (file) => !file.endsWith(".test.ts");
+  for (const file of copied) cpSync(join(root, file), join(folder, file), { recursive: true, filter });
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   write("package.json", '{ "type": "module" }');
   write("test/runner/times.json", JSON.stringify({ withoutPeers: times, withPeers: {} }));
