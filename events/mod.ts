@@ -103,6 +103,7 @@ export {
   powerKey,
   powerReadSince,
   powerRecord,
+  type VmHost,
   type Watts,
   wattsKey,
 } from "./observed/power.ts";

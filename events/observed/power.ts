@@ -20,6 +20,15 @@ export interface BmcIdentity {
   readonly configured?: string;
 }
 
+/** The hypervisor that carries a VM. */
+export interface VmHost {
+  /** Tells the host from all others of the site. Its name does not, because hosts outside a cluster are often all called `pve`. */
+  readonly id: string;
+  readonly name: string;
+  /** Only for a host that is in no cluster: the `bmc.address` at which it answers. */
+  readonly address?: string;
+}
+
 /** What any worker last saw of a machine through its BMC. Kept in the bucket `seen`, and written when it changes. */
 export interface PowerSeen {
   readonly machine: string;
@@ -37,6 +46,8 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC cannot be read: since when, and the current cause. */
   readonly silent?: PowerFailure & { readonly since: string };
+  /** The host on which a VM was last seen, and since when (ISO 8601). The VM may have moved, so this never justifies a fence. */
+  readonly host?: VmHost & { readonly since: string };
   /** Set from a false Off until the BMC has followed the machine through a power cycle, or has passed a drill. */
   readonly disproved?: Disproof;
   /** Set while the BMC reports its power state, but not its identity. `bmc` is then an older reading. */
