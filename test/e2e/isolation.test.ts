@@ -45,7 +45,8 @@ const atImport = {
   "import-rejection": ['Promise.reject(new Error("stray"));', /not awaited, and failed: stray/],
   "import-timer": ['setInterval(() => { throw new Error("tick"); }, 500);', /uncaught exception: tick/],
   "import-loop": ["mark(); for (;;);", busy],
-  "import-leak": ["mark(); for (const all = []; ; ) all.push(Buffer.alloc(2 ** 22, 1));", memory],
+  // An import cannot extend the time limit, which comes first on a busy host. faults.test.ts tests the memory limit alone.
+  "import-leak": ["mark(); for (const all = []; ; ) all.push(Buffer.alloc(2 ** 22, 1));", new RegExp(`${memory.source}|${busy.source}`)],
 };
 
 const files = Object.fromEntries([
@@ -82,12 +83,17 @@ for (const name of ["the embedded store", "nats-server"]) {
 
       // A request that fails ends the loop, and with it the test.
       let isWatching = true;
+      const answered = new Set();
       const watching = (async () => {
         for (; isWatching; await sleep(500)) {
           await status();
           const { questions } = await site.call("GET", "/v1/questions");
-          for (const { digest, nonce, run, step } of questions)
+          for (const { digest, nonce, run, step } of questions) {
+            // A question stays listed until its run has read the answer, and may close just before a second one.
+            if (answered.has(nonce)) continue;
+            answered.add(nonce);
             await site.call("POST", "/v1/events", { type: "approval-decided", data: { run, step, nonce, digest, approve: true } });
+          }
         }
       })();
       const play = async () => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { loadSeconds, type Part, type Times } from "./times.ts";
 
 /** `npm test` runs as many files as fit into this sum of recorded seconds. A run must stay under five minutes on two idle cores. */
-export const budgetSeconds = 250;
+export const budgetSeconds = 350;
 /** `--quick` runs the files that take less than this. */
 export const quickSeconds = 0.3;
 

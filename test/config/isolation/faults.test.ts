@@ -205,6 +205,12 @@ describe.concurrent("the process of a site's functions", () => {
     context.expect(await site.run("a")).toBe(first);
   });
 
+  test("disables a file that passes the memory limit while it is imported", async (context) => {
+    const files = { "leak.ts": "for (const all = []; ; ) all.push(Buffer.alloc(2 ** 22, 1));" };
+    const site = await startSite(context, files, { functionLimits: { busy: "5m", memory: 300 } });
+    context.expect((await site.problem("function-disabled")).why).toContain("used more than 300 MiB");
+  });
+
   test("blames a slow leak on the function that has grown, and not on the one that runs at the limit", async (context) => {
     const { expect } = context;
     const keeps = (mebibytes) => `(globalThis.kept ??= []).push(Buffer.alloc(${mebibytes} * 2 ** 20, 1));`;
