@@ -91,6 +91,7 @@ export {
   type BmcIdentity,
   type Disproof,
   freshLeaseMs,
+  hostLabel,
   isDistrusted,
   isPossibleDraw,
   isPowerKey,
@@ -103,6 +104,7 @@ export {
   powerKey,
   powerReadSince,
   powerRecord,
+  silentHostOf,
   type VmHost,
   type Watts,
   wattsKey,
@@ -317,7 +319,7 @@ export {
   switchedOffBy,
   withLife,
 } from "./state/ledger.ts";
-export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText } from "./state/manual-fence.ts";
+export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText, vmFenceText } from "./state/manual-fence.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
 export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";

@@ -73,6 +73,8 @@ export interface Listed {
   readonly keys: Readonly<Record<string, string>>;
   readonly name: string;
   readonly state: string;
+  /** The address of a VM's own host, if another host has listed the VM. */
+  readonly hostAddress?: string | undefined;
 }
 
 export interface OpenDriver<Settings> {

@@ -29,6 +29,7 @@ import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { createEvictions } from "#functions/recovery/controllers/eviction/evictions.ts";
 import { createManualFences } from "#functions/recovery/controllers/manual-fences.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/controllers/patience.ts";
+import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
 import { createBaselines } from "#functions/repair/controllers/baseline/baselines.ts";
 import { createDiagnoses, explainOutage } from "#functions/repair/controllers/diagnosis/diagnoses.ts";
 import { createCapacity } from "#functions/scaling/planner/capacity.ts";
@@ -135,13 +136,15 @@ export function createSiteWorker(
   const inventory = withLearnedPatience(options.inventory, runtime, writtenTimes);
 
   const powers = withOutlets(withFlashRecords(world.power, store, now), { mains: world.mains, inventory, clock });
+  const drillRecords = createDrills(settings, clock);
+  const withHosts = withInheritedOff({ ...world, inventory, power: powers, drills: drillRecords }, runtime);
   const others = {
     ...world,
     inventory,
-    power: withAttestations({ powers, os: world.os, settings, clock, site, accept }),
+    power: withAttestations({ powers: withHosts, os: world.os, settings, clock, site, accept }),
     childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionFor(functions), now }),
     shed: createShed(store, now),
-    drills: createDrills(settings, clock),
+    drills: drillRecords,
     restrictions: createRestrictions({ store, inventory, now, clock }),
     history: createHistory(store, now, clock),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),

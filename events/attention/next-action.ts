@@ -10,6 +10,7 @@ import { confirmOffCommand, manualFenceOf, manualFenceText } from "../state/manu
 import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, manualStep } from "./advice.ts";
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
+import { adviceForGuest } from "./hosts.ts";
 import { adviceForParked, adviceForQuestion, handlingRun, isRestarting, isStoppedMidway, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
@@ -26,7 +27,7 @@ export function nextAction(machine: string, site: SiteRecords): Advice {
       .map((rule) => rule(machine, site))
       .find((advice) => advice !== undefined);
   // No diagnosis changes the advice for these states.
-  const overriding = first(duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
+  const overriding = first(adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
   if (overriding) return overriding;
 
   const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifOff, duringRun, ifLost);

@@ -50,6 +50,11 @@ const kinds = {
   node: outage,
   before: outage,
   storm: { ...outage, isOutage: true },
+  "host-down": {
+    ...ofMachine,
+    followsDecline: true,
+    explains: ["lost", "off", "down", "control-plane", "late-lease", "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread"],
+  },
   blackout: {
     covers: "down",
     isOutage: true,
@@ -57,7 +62,7 @@ const kinds = {
     // biome-ignore format: one line for each kind would fill a screen
     explains: [
       "lost", "off", "down", "before", "control-plane", "storm", "late-lease", "unprotected", "quorum", "capacity",
-      "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
+      "host-down", "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
       "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
     ],
   },
@@ -77,7 +82,7 @@ const kinds = {
   accepted: {},
 
   // Runs that wait
-  question: { ...wait, inheritsUrgency: true, explains: ["blackout"] },
+  question: { ...wait, inheritsUrgency: true, explains: ["blackout", "host-down"] },
   parked: wait,
   held: wait,
   behind: { ...wait, followsDecline: true },
@@ -214,6 +219,7 @@ const kinds = {
   clock: { explains: ["cluster"] },
   dns: {},
   dependency: {},
+  "quorum-placement": {},
   certificate: {},
   configuration: {},
   workers: {},

@@ -1,4 +1,5 @@
-import { type Clock, cached, createStorms, DeviceError, type GuardSources, powerRecord } from "#events";
+import { hypervisorsIn } from "#adapters/inventory/port.ts";
+import { type Clock, cached, createStorms, DeviceError, type GuardSources, powerRecord, silentHostOf } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { readBoots } from "../shared/fleet/boots.ts";
 import { drillLapsed } from "../shared/fleet/drills.ts";
@@ -9,7 +10,7 @@ import { withLateAsUnknown } from "../shared/rules/recovery/evidence.ts";
 import { attemptsFor, repairsSick } from "../shared/rules/repair.ts";
 import type { StormLimits } from "../shared/rules/storms.ts";
 import type { BuiltinGuard } from "../shared/rules/verdict.ts";
-import { cannotBeCut } from "../shared/rules/ways.ts";
+import { cannotBeCut, isVm } from "../shared/rules/ways.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { unlessBlackoutExplains, waitsForColdStart } from "./blackout.ts";
 import { budgetGuard } from "./budget.ts";
@@ -17,6 +18,7 @@ import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
 import { duringQuorumLoss } from "./during-quorum-loss.ts";
 import { fenceGuard } from "./fence.ts";
+import { fencedGuestsGuard } from "./fenced-guests.ts";
 import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
@@ -121,6 +123,7 @@ export function createGuards(
     // This guard comes after `lost`, because it reuses that guard's reading of the BMC.
     firmwareGuard(ports, runtime),
     fenceGuard(ports, runtime, node),
+    ...(hypervisorsIn(ports.inventory).length > 0 ? [fencedGuestsGuard(ports, runtime)] : []),
     maintenanceGuard(ports, options, node),
     againGuard({
       ledger: runtime.ledger,
@@ -168,6 +171,8 @@ export function createGuards(
     quorumLossGuard(ports, options),
     budgetGuard({ reservations, now, runs, specs: runtime.specs }),
     burstGuard({
+      hasSilentHost: async (machine) =>
+        isVm(ports.inventory.machine(machine)) && silentHostOf(await powerRecord.get(runtime.store, machine)) !== undefined,
       cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
       incident,
       reservations,

@@ -163,6 +163,11 @@ export const instanceHelp = {
     ],
     notes: ["Certificates are still verified against the name, and a machine's identity is still checked before every action."],
   },
+  "quorum-placement": {
+    meaning: "One Proxmox host or failure domain has so many control planes that etcd would lose its quorum with it.",
+    causes: "A VM has migrated, or the site has fewer than three hosts, switches or PDUs.",
+    steps: [step("See what else would fail with it", "lightsout doctor"), step("Move a control plane, or accept the risk")],
+  },
   dependency: {
     meaning: "A server that Lightsout needs has an address of the cluster that it manages, so the server can fail with that cluster.",
     causes:

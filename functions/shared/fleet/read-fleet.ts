@@ -92,6 +92,7 @@ async function readLosses({ ports, runtime, storm }: ScalingSources, { holds, no
       holdsCovering(holds, machine).length > 0 || annotationText(settingsOf(machine, settings).nodeHold, now) !== undefined,
     storms: await createStorms(await picture.read()).all(),
     limits: storm,
+    now,
     late: ports.history?.evidence.late,
   };
 }

@@ -18,6 +18,8 @@ import {
   openFaults,
   type PowerSeen,
   type RunSummary,
+  silentHostOf,
+  vmFenceText,
 } from "#events";
 import { diagnose } from "../rules/diagnosis/diagnosis.ts";
 import type { HealthRecord, Symptoms } from "../rules/diagnosis/facts.ts";
@@ -95,7 +97,9 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
   };
 }
 
-function manualStepOf({ incident, isAttested, machine: { name } }: MachineFacts): string | undefined {
+function manualStepOf({ incident, isAttested, machine: { name }, power }: MachineFacts): string | undefined {
+  const host = silentHostOf(power);
+  if (incident?.manualFence && host) return vmFenceText(name, host.machine ?? host.name, incident.manualFence.stage);
   if (incident?.manualFence) return manualFenceText(name, incident.manualFence).manual;
   return isAttested ? leaveOffText(name) : undefined;
 }

@@ -69,6 +69,8 @@ export const recoveryTitles: TitleTable = {
     "see whether it has been off long enough": "Check how long the machine has been off",
     "check whether it runs although its BMC reads Off": "Check for a false Off reading",
     "was it a run of ours": "Check whether Lightsout powered the machine off",
+    "see whether it is off with its host": "Check whether the VM's host is off",
+    "its host is back": "Wait for the VM's host",
     "check for a blackout": "Check whether the site lost power",
     "the site lost power: waiting for lightsout cold-start": "Wait for a cold start",
     "was it a power loss": "Check for a power failure",

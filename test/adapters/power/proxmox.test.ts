@@ -119,7 +119,7 @@ describe("states", () => {
   ] as const)("a VM that is %s with %j reads %j", async (state, set, reading, busy) => {
     const { power, vm } = await rig(state);
     Object.assign(vm, set);
-    expect(await power.state()).toEqual({ ...reading, raw: expect.any(String) });
+    expect(await power.state()).toEqual({ ...reading, raw: expect.any(String), host: { id: expect.any(String), name: "pve1" } });
     expect((await power.activity()).busy).toBe(busy && `Proxmox has ${busy}`);
   });
 
@@ -198,7 +198,8 @@ describe("setting up", () => {
     expect((await about()).account?.may).toBe("enough");
     await power.bootOnce(permitFor("boot-once"), "pxe");
     proxmox.rights.add("VM.Allocate");
-    expect(await about()).toMatchObject({ account: { may: "too-much" }, checks: [{ name: "boot order", result: "warning" }] });
+    expect(await about()).toMatchObject({ account: { may: "too-much" } });
+    expect((await about()).checks[0]).toMatchObject({ name: "boot order", result: "warning" });
     for (const right of ["VM.PowerMgmt", "VM.Config.Disk"]) proxmox.rights.delete(right);
     expect((await about()).account?.may).toBe("too-little");
     expect(await power.capabilities()).not.toContain("boot-once");
