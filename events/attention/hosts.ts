@@ -3,11 +3,12 @@ import { hostLabel, type SeenHost, silentHostOf } from "../observed/power.ts";
 import { lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
 import { type Advice, withCommands } from "../problems/suggestion.ts";
+import type { RunSummary } from "../runs/runs.ts";
 import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from "../state/manual-fence.ts";
 import { minuteMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
 import { adviceForHold, manualStep } from "./advice.ts";
-import { adviceForQuestion, runsOf } from "./machine-runs.ts";
+import { adviceForQuestion, isRestarting, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
 
 interface DownHost {
@@ -58,6 +59,13 @@ function adviceToStart({ machine }: SeenHost, site: SiteRecords): Advice | undef
   return adviceForHold(machine, site) ?? (isOff(machine, site) ? { commands: [lightsout("power on", machine)] } : undefined);
 }
 
+/** The request to restart or start the host, if that is all that an operator needs to see. A host that is off may not start again. */
+function requestFor({ guests, host: { machine } }: DownHost, site: SiteRecords): RunSummary | undefined {
+  const stage = fenceOf(guests[0], site)?.stage;
+  if (machine === undefined || stage === "confirmed" || (stage === "unplug" && isOff(machine, site))) return undefined;
+  return runsOf(machine, site).find(({ status }) => status === "asking");
+}
+
 function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const [vm] = guests;
   const { stage = "check" } = fenceOf(vm, site) ?? {};
@@ -65,6 +73,9 @@ function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const hands = vmFenceText(stage === "unplug" ? listed(unconfirmed) : vm, nameOf(host), stage);
   const start = adviceToStart(host, site);
   if (stage === "confirmed") return manualStep("leave-off", hands, vm);
+  // Nobody is sent to unplug a host that Lightsout is restarting.
+  const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestarting);
+  if (start && (isRestarted || requestFor({ guests, host }, site))) return start;
   if (stage === "unplug")
     return withCommands(manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)), ...(start?.commands ?? []));
   return start ?? manualStep(stage === "plug-in" ? "plug-in" : "check-machine", hands, vm);
@@ -88,7 +99,7 @@ export function problemsOfHosts(site: SiteRecords): Problem[] {
     const { obstacle, stage } = fenceOf(guests[0], site) ?? {};
     const stuck = guests.flatMap((vm) => fenceOf(vm, site)?.pods ?? []);
     const state = machine !== undefined && isOff(machine, site) ? "is off" : "is not responding";
-    const asking = machine === undefined ? undefined : runsOf(machine, site).find(({ status }) => status === "asking");
+    const asking = requestFor(down, site);
     const reasons = [
       stuck.length > 0 && `${listed(stuck)} cannot move until Lightsout knows that ${plural(stuck.length, "its", "their")} VM is off`,
       stuck.length > 0 && obstacle !== undefined && `No pod can be freed now: ${obstacle}`,
@@ -98,7 +109,7 @@ export function problemsOfHosts(site: SiteRecords): Problem[] {
     return {
       kind: "host-down",
       subject: hostLabel(host),
-      severity: stage === "unplug" ? "urgent" : severityOfDown(guests, site),
+      severity: stage === "unplug" || asking ? "urgent" : severityOfDown(guests, site),
       machines: [...guests, ...(machine === undefined ? [] : [machine])],
       what: `The Proxmox host ${nameOf(host)} ${state}, with ${listed(guests.toSorted())} on it`,
       why: reasons.filter(Boolean).join(". "),

@@ -76,7 +76,7 @@ test("the entries of a controller that is switched off end, and those of an unkn
   for (const source of [...controllerSources, "unknown"]) {
     await attention.sync(source, [{ id: `old/${source}`, severity: "news", what: "An old problem", machines: [], commands: [] }]);
   }
-  expect(await attention.all()).toHaveLength(20);
+  expect(await attention.all()).toHaveLength(controllerSources.length + 1);
   onTestFinished(await startControllers(rig, { watchesCluster: false, adapt: only(["attention"]) }));
   await rig.clock.sleep(minutes);
   expect(await attention.all()).toMatchObject([{ id: "old/unknown" }]);

@@ -22,6 +22,7 @@ export const controllerSources = [
   "late-leases",
   "notify",
   "outage-patterns",
+  "quorum-placement",
   "sign-on",
   "static-pods",
   "workloads",

@@ -12,6 +12,7 @@ import {
   type SiteController,
 } from "#events";
 import { fatalDomains } from "../../shared/rules/domains.ts";
+import { isVm } from "../../shared/rules/ways.ts";
 
 /** A host or a failure domain, with its control planes. */
 type SharedPlace = Fault & { readonly members: readonly string[]; readonly total: number };
@@ -34,9 +35,13 @@ const describe = ([{ members, subject, total }]: readonly [SharedPlace, ...Share
   commands: [lightsout("doctor")],
 });
 
-/** Reports each host and failure domain that would take etcd's quorum with it. */
-export function quorumPlacementController(runtime: Pick<RuntimeContext, "picture" | "store">, inventory: Inventory): SiteController {
+/** Reports each host and failure domain that would take etcd's quorum with it. `undefined` if the control planes have neither. */
+export function quorumPlacementController(
+  runtime: Pick<RuntimeContext, "picture" | "store">,
+  inventory: Inventory,
+): SiteController | undefined {
   const controlPlanes = inventory.machines().filter(({ role }) => role === "control-plane");
+  if (!controlPlanes.some((machine) => isVm(machine) || machine.domains.length > 0)) return undefined;
   return {
     name: "quorum-placement",
     task: "check whether the control planes can fail together",

@@ -145,7 +145,7 @@ export const reasons = {
 export type ReasonKey = keyof typeof reasons;
 
 /** The guards that never object to the recovery of a serving machine. If one does, that is a fault. */
-type Uninvolved = "fence" | "gpu-storm" | "sick-storm" | "turns" | "capacity" | "storage" | "watts" | "quorum-loss";
+type Uninvolved = "fence" | "fenced-guests" | "gpu-storm" | "sick-storm" | "turns" | "capacity" | "storage" | "watts" | "quorum-loss";
 
 /** A guard needs one of these names, so that none can be added without a class. */
 export type GuardName = ReasonKey | Uninvolved;
