@@ -60,8 +60,10 @@ export const deviceHelp = {
     meaning: "A GPU is out of service, so its machine takes no new GPU pods.",
     causes: "The fault returned after repairs, or no restart can fix it.",
     steps: [
-      step("Print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
-      step("To allow GPU pods again without a replacement", "lightsout gpus release <machine>"),
+      step("Unless its outlets were already power-cycled, shut it down and unplug it for 30 seconds", "lightsout power off <machine>"),
+      step("Plug it in and power it on", "lightsout power on <machine>"),
+      step("Allow GPU pods again", "lightsout gpus release <machine>"),
+      step("If the fault returns, print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
     ],
   },
   "gpus-unread": {
