@@ -29,6 +29,7 @@ import { maintenanceGuard } from "./maintenance.ts";
 import { duringManualFence } from "./manual-fence.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { againGuard } from "./one-cycle-per-loss.ts";
+import { outOfReachGuard } from "./out-of-reach.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
 import { quorumLossGuard } from "./quorum-loss.ts";
@@ -103,6 +104,8 @@ export function createGuards(
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
     ledgerGuard((machine) => runtime.ledger.of(machine)),
+    // Before `trust`, so that an approval request begins with the warning that the machine may be running.
+    outOfReachGuard(ports, node),
     trustGuard({
       settings,
       inventory: ports.inventory,

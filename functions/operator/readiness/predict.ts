@@ -23,7 +23,7 @@ import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/sta
 import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
 import { lastEtcdReading } from "../../shared/records/control-plane.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
-import { hindranceOfDiagnosis, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
+import { hindranceOfDiagnosis, hindranceOfReach, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
 import type { FleetView } from "../fleet-view.ts";
 import type { Objection } from "../preflight.ts";
 import { type RecoveryPath, recoveryPathsIn } from "../recovery-path.ts";
@@ -81,7 +81,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const ofPower = failure ? failedPower(facts, failure, path) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen)];
+    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen), unreached(facts)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
     // The recovery without quorum writes nothing to the cluster, and does not need its API.
     if (!path.withoutQuorum) obstacles.push(ofEtcd, dependencyOnItself(machine.name, "api", look, isAccepted));
@@ -154,6 +154,13 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
   if (node?.ready === "true" || healthyRecord.in(seen, machine.name)) return undefined;
   // A run that installs the machine has its own timeout.
   return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
+}
+
+/** While the kubelet still answers, a hang is recovered without approval, but whether Talos is healthy afterwards stays unknown. */
+function unreached({ machine, node, outOfReach }: MachineFacts): Obstacle | undefined {
+  if (!outOfReach) return undefined;
+  const { code, why } = hindranceOfReach(outOfReach, machine, node);
+  return { says: "ask", key: code, reason: why, isUnknown: !outOfReach.isKubeletSilent };
 }
 
 /** Finds a server that the machine's recovery needs and that runs on the machine itself, so that a hang would take it down too. */

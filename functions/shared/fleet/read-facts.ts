@@ -21,6 +21,7 @@ import {
 } from "#events";
 import { baselineRecord } from "../records/baseline.ts";
 import { healthRecord } from "../records/diagnosis.ts";
+import { reachRecord } from "../records/reach.ts";
 import { repairRecord } from "../records/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
@@ -105,6 +106,7 @@ export async function readFacts(
       repairs: repairRecord.in(seen, name),
       hasTalos: !ports.talos.absent,
       health,
+      outOfReach: ports.talos.absent ? undefined : reachRecord.in(seen, name),
       restraint: health?.trouble && restraintOn(machine),
     };
   };

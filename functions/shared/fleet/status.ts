@@ -24,6 +24,7 @@ import {
 import { diagnose } from "../rules/diagnosis/diagnosis.ts";
 import type { HealthRecord, Symptoms } from "../rules/diagnosis/facts.ts";
 import { judgeFault, needsRepair } from "../rules/gpus/gpu-verdict.ts";
+import type { OutOfReach } from "../rules/recovery/preconditions.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
@@ -49,6 +50,7 @@ export interface MachineFacts extends Pick<Symptoms, "baseline" | "isAttested" |
   readonly gpus: MachineGpus | undefined;
   /** The stored record of the machine's health problems. */
   readonly health?: HealthRecord | undefined;
+  readonly outOfReach?: OutOfReach | undefined;
   /** Set during a freeze, or while the machine's trust is `observe`. */
   readonly restraint?: "frozen" | "observed" | undefined;
 }

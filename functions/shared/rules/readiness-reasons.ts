@@ -101,6 +101,12 @@ export const reasons = {
     what: "cannot be recovered: no address is known, so Lightsout cannot check for signs of life",
     hands: "Set the machine's address in lightsout.yaml",
   }),
+  // The silence has already lasted five minutes when it is recorded.
+  "out-of-reach": fault({
+    what: "cannot be reached by Lightsout, so planned restarts are refused and a recovery may need approval",
+    hands: "Allow Lightsout's address on TCP ports 50000 and 10250 in the firewall, or add a route or a tunnel",
+    afterMs: 0,
+  }),
   repeat: fault({
     what: "will not be recovered without approval for up to a day: the same workload ran on several failed machines",
     hands: "Check whether that workload crashes machines",

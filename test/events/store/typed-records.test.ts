@@ -57,6 +57,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/healthy.* healthyRecord",
     "seen/hindrance.* hindranceRecord",
     "seen/image.* offerRecord",
+    "seen/out-of-reach.* reachRecord",
     "seen/outages.patterns patternsRecord",
     "seen/part-faults.* partFaultsRecord",
     "seen/power-rounds.now roundsRecord (heartbeat)",
