@@ -192,6 +192,7 @@ export {
   sourceOfRun,
 } from "./runs/journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./runs/journal-queries.ts";
+export { hypervisorApproval, nameToConfirm } from "./runs/named-approval.ts";
 export {
   codeOfAct,
   endingText,

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
-import type { Inventory } from "#adapters/inventory/port.ts";
+import { allMachines, type Inventory } from "#adapters/inventory/port.ts";
 import { createNotify, type NoticeAudience } from "#adapters/notify/notices.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
@@ -187,7 +187,7 @@ export function createSiteWorker(
 
 /** The digest covers what decides whether a machine's power, Talos and GPUs are watched. */
 function knownMachines({ inventory, talos }: Pick<Ports, "inventory" | "talos">): KnownMachines {
-  const lines = inventory.machines().map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
+  const lines = allMachines(inventory).map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
   return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname(), pid: process.pid };
 }
 
@@ -203,7 +203,7 @@ const knownNames = (inventory: Inventory) => (definition: EventDefinition, data:
   // A site's own event may mean anything by `machines`.
   if (builtinEvents.includes(definition)) for (const each of fields.machines ?? []) inventory.machine(each);
   if (name === undefined || (scope !== "pool" && scope !== "rack")) return;
-  const known = [...new Set(inventory.machines().flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
+  const known = [...new Set(allMachines(inventory).flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
   if (known.includes(name)) return;
   const similar = nearest(name, known);
   throw new LightsoutError("LO_EVENT_INVALID", `${definition.type}: there is no ${scope} ${name}`, {

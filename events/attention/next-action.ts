@@ -3,6 +3,7 @@ import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { commandText, lightsout } from "../problems/command.ts";
 import { type Advice, needsPerson } from "../problems/suggestion.ts";
 import { crashedStep } from "../runs/interruptions.ts";
+import { hypervisorApproval } from "../runs/named-approval.ts";
 import { runText } from "../runs/run-words.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { failedRevival } from "../state/ledger.ts";
@@ -61,7 +62,7 @@ const ifAskedToCheck: Rule = (machine, { incidents }) => {
 /** Other commands would wait behind such a run. Only a recovery's approval is offered, because another run's plan may wipe a disk. */
 const whileRunWaitsForPerson: Rule = (machine, site) => {
   for (const run of runsOf(machine, site)) {
-    if (run.status === "asking" && isRecovery(builtinTypeOf(run.event))) return adviceForQuestion(run);
+    if (run.status === "asking" && (isRecovery(builtinTypeOf(run.event)) || run.step === hypervisorApproval)) return adviceForQuestion(run);
     if (!isStoppedMidway(run, site)) continue;
     if (run.status === "parked" && run.step !== crashedStep) return adviceForParked(run);
     return { hands: `Answer ${runText(run, "of")}, which is waiting for you`, commands: [lightsout("show", run.run)] };

@@ -68,6 +68,7 @@ const kinds = {
   },
   "late-lease": { covers: "down", isOutage: true },
   down: { followsDecline: true, mayBeOutage: true },
+  hypervisor: { followsDecline: true },
   sick: { mayBeOutage: true },
 
   // Workloads of failed machines

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { allMachines } from "#adapters/inventory/port.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
 import {
@@ -16,6 +17,7 @@ import {
   isObject,
   LightsoutError,
   machineIdentified,
+  nameToConfirm,
   onClock,
   planEvent,
   quorumLost,
@@ -157,7 +159,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     },
     attention: () => runtime.attention.all(),
     held: async (machine) => heldByStore(ports.inventory.machine(machine), runtime),
-    inventory: () => ports.inventory.machines().map(({ name, pool, rack }) => ({ name, pool, ...(rack !== undefined && { rack }) })),
+    inventory: () =>
+      allMachines(ports.inventory).map(({ hypervisor, name, pool, rack }) => ({
+        name,
+        pool,
+        ...(rack !== undefined && { rack }),
+        ...(hypervisor && { hypervisor: true as const }),
+      })),
     machines: (wanted = {}) => listMachines({ ...sources, drills, guardsOver, pinOf, cache: rows, queued: rollouts.queued }, wanted),
     status: shareReadings(() => readSiteStatus({ ...sources, guardsOver, cache: recoveries, frozen, version })),
     outage: () => readLosses({ ...sources, limits }),
@@ -251,6 +259,7 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
     ...(machines && { machines }),
     ...(title && { title }),
     ...(except !== undefined && { except }),
+    ...(nameToConfirm(step, key) && { confirm: key }),
     ...(asked.wipes !== false && { wipes: true as const }),
   };
 }

@@ -24,6 +24,7 @@ async function startAll() {
   const machines = [
     { name: "a", gpus: 1, repair: "restart", recordConsole: true } as const,
     { name: "cp", role: "control-plane", pool: "control" } as const,
+    { name: "pve1", hypervisor: { node: "pve1" }, alive: "tcp://192.0.2.1:8006" },
   ];
   const rig = await startRig({ machines, supplies: [supply], policy: { scale: scaleOf({ min: 1 }) } });
   rig.world.api.watchMs = 10_000;

@@ -213,15 +213,22 @@ async function checkMachines(
     const serials = ofBmc.then(() => bmcs.serials.get(machine.name) ?? []);
     const [bmc, os, alive] = await Promise.all([
       ofBmc,
-      talos && !sleeps ? checkTalos(machine, talos, withinMs, serials) : [],
-      checkAlive(machine, !cluster.absent),
+      talos && !sleeps && !machine.hypervisor ? checkTalos(machine, talos, withinMs, serials) : [],
+      checkAlive(machine, !cluster.absent && !machine.hypervisor),
     ]);
     const answers = os.length > 0 && os.every(({ result }) => result === "ok");
     const health = talos && answers ? await checkTalosHealth(machine, talos, withinMs) : [];
     const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
     results[index] = {
       name: machine.name,
-      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, nodes, cluster.now)), ...os, ...health, ...alive],
+      found: [
+        ...bmc,
+        ...outlets,
+        ...(sleeps ? [sleeps] : checkNode(machine, machine.hypervisor ? undefined : nodes, cluster.now)),
+        ...os,
+        ...health,
+        ...alive,
+      ],
     };
   };
   try {

@@ -15,6 +15,14 @@ export const deviceHelp = {
       step("If the change is intended, accept it", "lightsout baseline accept <machine>"),
     ],
   },
+  hypervisor: {
+    meaning: "A declared hypervisor fails its liveness check, and Lightsout does not offer to restart it.",
+    causes: "The check is wrong, guests still run, the power cannot be switched, or a recovery was declined or has failed.",
+    steps: [
+      step("Check its liveness check, BMC and outlets", "lightsout doctor <machine>"),
+      step("If the host hangs, restart it with its VMs", "lightsout power cycle <machine> --hard"),
+    ],
+  },
   "links-lost": {
     meaning: "A network or RDMA link is down, or is slower than before.",
     causes: "A bad cable, transceiver, network card or switch port. If several machines are affected, suspect the switch.",

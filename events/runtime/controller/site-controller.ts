@@ -19,6 +19,7 @@ export const controllerSources = [
   "evictions",
   "follow",
   "gpus",
+  "hypervisors",
   "late-leases",
   "notify",
   "outage-patterns",

@@ -55,6 +55,19 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
   };
   let stored: Promise<Stored> | undefined;
 
+  /** The recovery of a hypervisor needs neither a Node nor the Kubernetes API, and asks for approval at any trust. */
+  const ofHypervisor = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
+    const { name } = facts.machine;
+    const failure = look.silent.get(name);
+    const seen = await bucketCopy(look.runtime.picture, "seen");
+    const relevant = objections.filter(
+      ({ against, guard, says }) => against.includes("recovery") && (says !== "ask" || guard === "hypervisor"),
+    );
+    const obstacles = await Promise.all(relevant.map((objection) => obstacleOf(name, objection, seen)));
+    const worst = failure ? failedPower(facts, failure, await pathOf(name)) : worstVerdict(obstacles);
+    return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
+  };
+
   const find = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
     const { entry, machine, node, power } = facts;
     const leftOff = standingLeftOff(entry);
@@ -63,6 +76,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
       return entry.want === "off" && !entry.asleep
         ? { state: "blocked", key: "off", reason: "it is meant to be off" }
         : { state: "blocked", key: "asleep", reason: "it is asleep" };
+    if (machine.hypervisor) return await ofHypervisor(facts, objections);
     if (ofSite) return ofSite;
     stored ??= readStored(look);
     const { isAccepted, ofEtcd, seen } = await stored;

@@ -47,6 +47,7 @@ export const reasons = {
   // The site's layout
   "no-cluster": chosen,
   "no-node": chosen,
+  hypervisor: chosen,
   "no-function": chosen,
   "no-etcd-access": chosen,
   "few-control-planes": chosen,
@@ -151,7 +152,17 @@ export const reasons = {
 export type ReasonKey = keyof typeof reasons;
 
 /** The guards that never object to the recovery of a serving machine. If one does, that is a fault. */
-type Uninvolved = "fence" | "fenced-guests" | "gpu-storm" | "sick-storm" | "turns" | "capacity" | "storage" | "watts" | "quorum-loss";
+type Uninvolved =
+  | "fence"
+  | "fenced-guests"
+  | "gpu-storm"
+  | "sick-storm"
+  | "turns"
+  | "hypervisor-turns"
+  | "capacity"
+  | "storage"
+  | "watts"
+  | "quorum-loss";
 
 /** A guard needs one of these names, so that none can be added without a class. */
 export type GuardName = ReasonKey | Uninvolved;

@@ -56,6 +56,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/health.* healthOutline",
     "seen/healthy.* healthyRecord",
     "seen/hindrance.* hindranceRecord",
+    "seen/hypervisor.* hypervisorRecord",
     "seen/image.* offerRecord",
     "seen/out-of-reach.* reachRecord",
     "seen/outages.patterns patternsRecord",
