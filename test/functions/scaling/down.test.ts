@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { createStorage } from "#adapters/storage/mod.ts";
 import { lastOf, shows } from "../rig.ts";
 import { operatorOf } from "./operator.ts";
 import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
@@ -35,6 +36,19 @@ test("control planes, storage nodes, pets and machines without a drill never sle
     expect(await lastOf(site, run)).toContain(reason);
   }
   expect(site.on()).toEqual(Object.keys(reasons));
+});
+
+test("a machine that may store replicas of unchecked storage sleeps only on request", async () => {
+  const site = await startSite({ machines: alike(2) });
+  const objects = {
+    "/api/v1/persistentvolumes": [{ spec: { csi: { driver: "io.openebs.csi-mayastor" } } }],
+    "/api/v1/nodes": [{ metadata: { name: "gpu-1", labels: { "openebs.io/engine": "mayastor" } } }],
+  };
+  Object.assign(site.ports.storage, createStorage({ kind: "auto", clock: site.clock, readObjects: async (path) => objects[path] }));
+  await site.clock.sleep(30 * minutes);
+  expect(site.on()).toEqual(["gpu-1"]);
+  expect(await site.stays("gpu-1")).toContain("Mayastor");
+  expect(await site.ended(await site.say("sleep-requested", { machine: "gpu-1" }))).toBe("ok");
 });
 
 test("a machine that is on but not a Ready Node, or that somebody has cordoned, stays on", async () => {

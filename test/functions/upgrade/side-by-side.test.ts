@@ -139,3 +139,16 @@ test("a share is rounded down, but lets one machine go", () => {
   expect([5, 19, 200].map((machines) => countOf({ percent: 10 }, machines))).toEqual([1, 1, 20]);
   expect(countOf({ percent: 29 }, 100)).toBe(29);
 });
+
+test("an upgrade waits a minute for a drained pod's volume, and then continues", async () => {
+  const rig = await start(workers(2), {});
+  const box = rig.world.machine("w-1");
+  Object.assign(box, { pods: [{ name: "db-0", owner: "StatefulSet/db", volumes: ["pvc-1"] }], volumes: ["pvc-1"] });
+  box.host.volumesStuck = true;
+  const run = await rig.say("upgrade-requested", { machine: "w-1", version: to });
+  await rig.until("it is drained", () => box.pods.length === 0);
+  const before = { ...box.did };
+  await rig.clock.sleep(45_000);
+  expect([box.did, box.isReady()]).toEqual([before, true]);
+  expect(await rig.ended(run)).toBe("ok");
+});

@@ -16,3 +16,13 @@ test("names the workloads that would stay down without a machine or a domain, an
     { result: "ok", seen: expect.stringMatching(/^these workloads would stay down without pdu:a: default\/StatefulSet\/db\S*$/) },
   ]);
 });
+
+test("warns of replicated storage that cannot be checked, unless the site has set storage", async () => {
+  const { ask, rack, write } = await examine([{ name: "w1", bmc: "none", model: "Box" }]);
+  const spec = { csi: { driver: "linstor.csi.linbit.com" } };
+  rack.kube.put("persistentvolumes", { apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "pv" }, spec });
+  write({ more: { storage: "auto" } });
+  expect(one(await ask(), "cluster", "storage")).toMatchObject({ result: "warning", seen: expect.stringContaining("replicas of Piraeus") });
+  write({ more: { storage: "none" } });
+  expect(JSON.stringify(await ask())).not.toContain("Piraeus");
+});
