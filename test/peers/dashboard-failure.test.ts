@@ -55,6 +55,15 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     scene.host("gpu-02").faults.hang = true;
     await sees(page, "gpu-01 and gpu-02 are down.");
     await page.locator(".say", { hasText: "Recovery is paused" }).waitFor();
+    // A guard's objection must not hide a warning.
+    const warning = "default/Deployment/model may be crashing its machines";
+    const verdicts = [{ guard: "budget", says: "ask", reason: "it was restarted twice" }];
+    const plan = [{ warnings: [warning], steps: [{ step: "cordon", verdicts }] }];
+    await page.route(/plan=true/, (route) => route.fulfill({ json: { plan } }), { times: 1 });
+    await cardOf(page, "gpu-02").getByRole("button", { name: "Recover" }).tap();
+    for (const text of [warning, "Would ask: it was restarted twice"]) await sees(page, text);
+    await page.keyboard.press("Escape");
+
     await cardOf(page, "gpu-02").getByRole("button", { name: "Recover" }).tap();
     await page.locator("dialog").getByRole("button", { name: "Recover" }).tap();
     await page.waitForURL(/#\/runs\//);
@@ -65,7 +74,7 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     await sees(page, /This wait ends in .* at the latest/);
   });
 
-  test("confirming that a machine is unplugged needs its name, and frees its pods", async (context) => {
+  test("confirming that a machine is unplugged needs its name, and the pages follow its workload", async (context) => {
     const { card, page, scene } = await hang(context, "mini-01");
     await sees(page, "unplug every power cord");
     await expectOnFirstScreen(card);
@@ -84,5 +93,18 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     await card.getByText("plug it in and power it on").waitFor();
     await card.getByText("None", { exact: true }).waitFor();
     expect(scene.tainted("mini-01")).toBe(true);
+
+    const downtime = /default\/StatefulSet\/postgres was down for \d.*, and became Ready on gpu-01/;
+    await scene.until("the report has the downtime", async () => downtime.test(JSON.stringify(await scene.call("GET", "/v1/report"))));
+    for (const view of ["machines/mini-01", "report"]) {
+      await page.goto("about:blank");
+      await page.goto(`${scene.lightsout.url}/#/${view}`);
+      await sees(page, downtime);
+    }
+    await page.goto(`${scene.lightsout.url}/#/machines/gpu-01`);
+    await page
+      .locator("section", { hasText: "If it fails" })
+      .getByText(/StatefulSet\/postgres\s*Moves after the fence/)
+      .waitFor();
   });
 });

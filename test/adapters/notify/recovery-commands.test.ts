@@ -28,6 +28,18 @@ test("recover starts only for an operator who has just seen the plan", async () 
   expect(machine.isReady()).toBe(true);
 });
 
+test("the plan of recover warns of a workload under which two machines have failed", async () => {
+  const { pass, phones, world } = await startPeople();
+  for (const name of ["worker-1", "worker-2"]) {
+    world.machine(name).pods = [{ name: `model-${name}`, owner: "Deployment/model", risk: "gpu" }];
+    world.machine(name).hang();
+    await pass(6);
+  }
+  expect(await phones.write("kim", "recover worker-2")).toMatch(
+    /Warning: default\/Deployment\/model may be crashing .* within \dm.* scale deployment\/model --replicas=0.*To start/s,
+  );
+});
+
 test("attest needs an operator and the machine's name, and has no effect on a machine that runs", async () => {
   const { clock, phones, settings, world } = await startPeople();
   const pasted = commandText(confirmOffCommand("worker-1"));

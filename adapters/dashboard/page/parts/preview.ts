@@ -15,6 +15,7 @@ export interface Preview {
   readonly text: string;
   /** That of the guard which `text` quotes. */
   readonly reason?: string;
+  readonly warnings?: readonly string[];
   readonly steps?: PlannedRun["steps"];
   readonly rollout?: PlannedRun["rollout"];
 }
@@ -59,10 +60,9 @@ async function plan([method, address, body = {}]: Call): Promise<Preview> {
   const stops = runs.find((run) => run.stops)?.stops;
   const needless = runs.find((run) => run.needless)?.needless;
   if (needless) return { is: "look", text: `Nothing to do: ${needless}` };
-  const [warning] = runs.flatMap((run) => run.warnings ?? []);
-  const allowed: Preview = warning ? { is: "ask", text: warning } : { is: "check", text: "No guard blocks." };
-  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : allowed;
-  return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps, rollout: stops ? undefined : runs[0]?.rollout };
+  const warnings = runs.flatMap((run) => run.warnings ?? []);
+  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard blocks." };
+  return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps, warnings, rollout: stops ? undefined : runs[0]?.rollout };
 }
 
 /** Plans an order for each target, a few at a time, and again when `version` changes. */
@@ -96,8 +96,14 @@ function stepList(label: string, steps: PlannedRun["steps"], more?: View, isOpen
   return html`<details open=${isOpen}><summary>${label}</summary><ol class="guards small">${steps.map(row)}</ol>${more}</details>`;
 }
 
-/** What the guards say, with machines grouped by verdict. */
+/** The warnings of the plans come first, because they apply whatever the guards say. */
 export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>, showsSteps = false): View {
+  const warnings = new Set([...plans.values()].flatMap((one) => one.warnings ?? []));
+  return [[...warnings].map((text) => html`<p class="marked">${mark("ask")}${text}</p>`), guardSummary(targets, plans, showsSteps)];
+}
+
+/** What the guards say, with machines grouped by verdict. */
+function guardSummary(targets: readonly string[], plans: ReadonlyMap<string, Preview>, showsSteps: boolean): View {
   if (plans.size < targets.length)
     return html`<p class="quiet">Checking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
   const [first] = plans.values();
