@@ -24,15 +24,19 @@ interface Used {
   readonly asked: readonly number[];
 }
 
+export const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
+export const ratio = (one: number, other: number): number => Math.round((one / other) * 100) / 100;
 export const millis = (ms: number) => `${Math.round(ms)} ms`;
 export const percent = (share: number) => `${(share * 100).toFixed(1)} %`;
 export const cpuMs = ({ cpu }: Used) => (cpu.user + cpu.system) / 1000;
 
 interface World {
   /** Writes a configuration for these machines, and returns its file. */
-  configure(more: Readonly<Record<string, unknown>>): string;
+  configure(more: Readonly<Record<string, unknown>>, name?: string): string;
   /** Stops the kubelets of this many machines. */
   lose(count: number): void;
+  /** Gives a machine the pods of `addTypicalPods`. */
+  addPods(machine: string): void;
   /** What all machines together have been asked so far. */
   requests(): Promise<Readonly<Record<"handshakes" | "calls" | "logins", number>>>;
   close(): Promise<void>;
@@ -50,8 +54,9 @@ export async function startWorld(size: number, { talos = false } = {}): Promise<
     world.once("exit", (code) => reject(new Error(`the simulated machines exited with ${code}`)));
   });
   return {
-    configure: (more) => configure(folder, JSON.parse(line), more),
+    configure: (more, name = "lightsout.yaml") => configure(join(folder, name), JSON.parse(line), more),
     lose: (count) => void world.stdin.write(`lose ${count}\n`),
+    addPods: (machine) => void world.stdin.write(`pods ${machine}\n`),
     async requests() {
       world.stdin.write("requests\n");
       return JSON.parse((await once(lines, "line"))[0]);
@@ -110,13 +115,13 @@ interface Described {
   readonly machines: readonly { name: string; uuid: string; port: number }[];
 }
 
-function configure(folder: string, { kubeconfig, machines, talosconfig }: Described, more: Readonly<Record<string, unknown>>): string {
+function configure(file: string, { kubeconfig, machines, talosconfig }: Described, more: Readonly<Record<string, unknown>>): string {
+  const folder = dirname(file);
   writeFileSync(join(folder, "kubeconfig"), kubeconfig, { mode: 0o600 });
   writeFileSync(join(folder, "password"), "secret", { mode: 0o600 });
   if (talosconfig) writeFileSync(join(folder, "talosconfig"), talosconfig, { mode: 0o600 });
   const rows = machines.map(({ name, port, uuid }) => `${name},${uuid},${port}\n`);
   writeFileSync(join(folder, "machines.csv"), `name,uuid,bmc.port\n${rows.join("")}`, { mode: 0o600 });
-  const file = join(folder, "lightsout.yaml");
   const config = {
     site: "bench",
     http: { listen: "127.0.0.1:0" },

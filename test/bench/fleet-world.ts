@@ -9,12 +9,13 @@ import { lease, newNode, reported, unknown } from "#test/lab/kube-node.ts";
 import type { SimNode } from "#test/lab/kube-objects.ts";
 import { createTalosApi, type TalosApi } from "#test/lab/talos-api.ts";
 import { createTalosAuthority } from "#test/lab/talos-cert.ts";
+import { addTypicalPods } from "./fleet-pods.ts";
 
 /**
  * The machines of `bench -- fleet`, in a process of their own: a BMC for each, and a cluster in which every kubelet renews its lease. Writes
  * one line with what a configuration needs, and ends with its input. A line `lose <count>` on its input stops that many kubelets.
  * With the argument `talos`, each machine also serves the Talos API, on a loopback address of its own. A line `requests` is answered with
- * what the machines have been asked so far.
+ * what the machines have been asked so far, and a line `pods <machine>` gives that machine pods.
  */
 const count = Number(process.argv[2]);
 const renewMs = 10_000;
@@ -85,5 +86,10 @@ process.stdout.write(
   `${JSON.stringify({ machines, kubeconfig: cluster.kubeconfig, talosconfig: authority?.talosconfig(["os:admin"]) })}\n`,
 );
 createInterface(process.stdin)
-  .on("line", (line) => (line === "requests" ? process.stdout.write(`${JSON.stringify(requests())}\n`) : lose(Number(line.split(" ")[1]))))
+  .on("line", (line) => {
+    const [command, value = ""] = line.split(" ");
+    if (command === "requests") process.stdout.write(`${JSON.stringify(requests())}\n`);
+    else if (command === "pods") addTypicalPods(cluster, value);
+    else lose(Number(value));
+  })
   .on("close", () => process.exit(0));

@@ -7,9 +7,11 @@ import {
   builtCheckout,
   cpuMs,
   list,
+  median,
   millis,
   percent,
   positive,
+  ratio,
   serve,
   startWorld,
   thisCheckout,
@@ -43,8 +45,6 @@ const cycleMs = 245_000;
 /** Until then the first identities are being read, and Talos gets a new handshake in each round. */
 const settlingMs = (size: number): number => 60_000 * Math.ceil(size / 2500);
 
-const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
-const ratio = (one: number, other: number): number => Math.round((one / other) * 100) / 100;
 const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
 
 /**

@@ -16,6 +16,7 @@ import { slowReaders } from "./slow-readers.ts";
 import { spare } from "./spare.ts";
 import { sweep } from "./sweep.ts";
 import { wake } from "./wake.ts";
+import { why } from "./why.ts";
 import { workers } from "./workers.ts";
 
 /** `npm run bench -- <name>`: figures side by side in one run, ending with one JSON line whose `ratios` hold them. */
@@ -38,6 +39,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   spare,
   sweep,
   wake,
+  why,
   workers,
 };
 
