@@ -1,4 +1,4 @@
-import { filterAsync } from "#events";
+import { filterAsync, forEachConcurrently } from "#events";
 import type { OwnedPod } from "../port.ts";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
@@ -21,6 +21,9 @@ const controllerOf = (object: unknown): unknown =>
 /** Other API groups have kinds with the same names. */
 const refersTo = (kind: string, reference: unknown): boolean =>
   field(reference, "kind") === kind && field(reference, "apiVersion") === "apps/v1";
+
+/** A machine may run a hundred Deployments, and each takes two requests. */
+const ownersAtOnce = 8;
 
 interface Owners {
   readonly controller: OwnedPod["controller"];
@@ -55,17 +58,20 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
     return { controller: field(deployment, "spec", "strategy", "type") === "Recreate" ? "recreate" : "replicas", replicaSet, deployment };
   };
 
-  const known = new Map<unknown, Owners>();
-  const pods: OwnedPod[] = [];
-  for (const pod of await listPods(access, machine, signal)) {
+  const listed = (await listPods(access, machine, signal)).flatMap((pod) => {
     const read = podRead(pod, new Set());
-    if (!read) continue;
     const reference = controllerOf(pod);
-    const key = `${read.namespace}/${read.owner}/${textAt(reference, "uid")}`;
-    const owners = known.get(key) ?? (await classify(read.namespace, reference));
-    known.set(key, owners);
+    return read ? { pod, read, reference, key: `${read.namespace}/${read.owner}/${textAt(reference, "uid")}` } : [];
+  });
+  const known = new Map<string, Owners>();
+  const distinct = [...new Map(listed.map((one) => [one.key, one])).values()];
+  await forEachConcurrently(distinct, ownersAtOnce, async ({ key, read, reference }) => {
+    known.set(key, await classify(read.namespace, reference));
+  });
+  return listed.map(({ key, pod, read }): OwnedPod => {
+    const owners = known.get(key) ?? { controller: "unreadable" };
     const setting = staysFor(pod, owners.deployment);
-    pods.push({
+    return {
       ...podView(read),
       uid: read.uid,
       hasStorage: hasStorage(pod),
@@ -73,9 +79,8 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
       ...(hasOnlyEphemeralClaims(pod) && { getsNewVolumes: true }),
       ...(setting && { staysFor: setting }),
       ...(hasOneNode(pod, owners.replicaSet) && { hasOneNode: true }),
-    });
-  }
-  return pods;
+    };
+  });
 }
 
 /** Implements `Cluster.missingForOwners`. */
