@@ -5,26 +5,29 @@ import { causeOf, evictsEarly, type Failure, type Measurement, postTimes } from 
 import { hasRunTwice, heartbeatContainer, recordHeartbeats } from "./heartbeats.ts";
 import { startLightsout } from "./lightsout.ts";
 import { say, until } from "./programs.ts";
-import { begin, deploy, serves } from "./scene.ts";
+import { begin, deploy, serves, servingMs } from "./scene.ts";
 import { drill, startCluster } from "./setup.ts";
+import { startStorage } from "./storage.ts";
 import { panic, showsPanic } from "./stories.ts";
+import { playWithVolumes } from "./volume-scene.ts";
+import { hang, powerLoss } from "./volume-stories.ts";
 import type { Worker } from "./worker.ts";
 
 // `benchmark.ts <built> <folder> <part> <cases>` measures one part in a rack of its own: "lightsout", or Kubernetes "alone". The cases are
-// "all" or "early-eviction".
+// "all" those without a volume, "early-eviction" or "volumes".
 
 const [built = "", folder = "", part = "", cases = ""] = process.argv.slice(2);
 const isComplete = cases === "all";
+const hasVolumes = cases === "volumes";
 
 /** A new configuration begins a grace period, which must not be measured. */
 const graceMs = 125_000;
-/** A machine in service has had its boot signal read. */
-const servingMs = 30_000;
 /** Four workers that boot at once starve each other on two cores. The rack with Lightsout mostly waits after this time. */
 const staggerMs = (isComplete ? 20 : 3) * 60_000;
 
 process.chdir(folder);
-if (part === "alone") await pause(staggerMs);
+// The only baseline of the cases with volumes is measured while the other rack is still set up and drilled.
+if (part === "alone" && !hasVolumes) await pause(staggerMs);
 const { cluster, workers } = await startCluster(built);
 const [victim, spare] = workers as [Worker, Worker];
 const lifetimes = recordHeartbeats();
@@ -42,8 +45,11 @@ async function cause(failure: ReturnType<typeof causeOf>): Promise<number> {
   return now + 1000;
 }
 
-/** Starts a pod on the victim, causes the failure, and waits until the pod runs again. `restore` waits until the victim serves. */
-async function measure(about: Pick<Measurement, "side" | "failure" | "post">, restore: () => Promise<unknown>): Promise<void> {
+/**
+ * Starts a pod on the victim, causes the failure, and waits until the pod runs again.
+ * `restore` waits until the victim serves. The last measurement of a rack needs none.
+ */
+async function measure(about: Pick<Measurement, "side" | "failure" | "post">, restore?: () => Promise<unknown>): Promise<void> {
   const app = `${about.failure}-${measurements.length}`;
   // Kubernetes alone never replaces a StatefulSet's pod.
   const kind = about.side === "lightsout" && !evictsEarly(about.failure) ? "StatefulSet" : "Deployment";
@@ -68,6 +74,7 @@ async function measure(about: Pick<Measurement, "side" | "failure" | "post">, re
   measurements.push({ ...about, ...deleted, podRuns: secondsUntil(next.from) });
   say(JSON.stringify(measurements.at(-1)));
 
+  if (!restore) return;
   await restore();
   if (kind === "StatefulSet") assert(!hasRunTwice(lifetimes, app), `${app} has run twice: ${JSON.stringify(containers())}`);
   await cluster.kubectl("delete", kind, app);
@@ -85,6 +92,7 @@ async function warmUpSpare(): Promise<void> {
 
 async function measureKubernetesAlone(): Promise<void> {
   const side = "kubernetes";
+  if (hasVolumes) return await measure({ side, failure: "hang" });
   const returns = (): Promise<boolean> => until("the worker serves", () => serves(cluster, victim));
   const powerCycle = async (): Promise<void> => {
     victim.monitor("quit");
@@ -133,7 +141,25 @@ async function measureLightsout(): Promise<void> {
   await play("panic-cut-early", postTimes[1]);
 }
 
+/** The pod moves while the victim is off, so a long POST would only prolong the benchmark. */
+async function measureWithVolumes(): Promise<void> {
+  const post = 10;
+  const rack = { cluster, workers, lightsout: await startLightsout(cluster, workers), storage: await startStorage(cluster) };
+  rack.lightsout.configure({ patience: undefined, grace: undefined });
+  victim.firmware.postSeconds = post;
+  await drill(rack, [victim], { learnsBootSignal: true });
+  for (const failure of ["power-loss-volume", "hang-volume", "power-loss-volume", "hang-volume"] as const) {
+    const story = failure === "hang-volume" ? hang : powerLoss;
+    const figures = await playWithVolumes(rack, `${failure}-${measurements.length}`, { ...story, workloads: ["set-csi"] });
+    const podRuns = figures["set-csi writes elsewhere"];
+    assert(podRuns);
+    measurements.push({ side: "lightsout", failure, post, podRuns });
+  }
+}
+
 await warmUpSpare();
-await (part === "alone" ? measureKubernetesAlone() : measureLightsout());
+if (part === "alone") await measureKubernetesAlone();
+else if (hasVolumes) await measureWithVolumes();
+else await measureLightsout();
 writeFileSync("result.json", JSON.stringify(measurements));
 process.exit(0);

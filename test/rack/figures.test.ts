@@ -41,13 +41,30 @@ test("an early eviction has its own goal, also for a panic", () => {
   ]);
 });
 
+test("cases with a volume share one baseline, and the worst round gives the ratio", () => {
+  const ours = { side: "lightsout", post: 10 } as const;
+  const lines = linesOf(
+    rowsOf([
+      ...alone,
+      { ...ours, failure: "power-loss-volume", podRuns: 58 },
+      { ...ours, failure: "hang-volume", podRuns: 90 },
+      { ...ours, failure: "power-loss-volume", podRuns: 45 },
+    ]),
+  );
+  expect(lines.slice(0, 2)).toEqual([
+    "power-loss-volume, POST 10 s: the pod syncs a write elsewhere after 58 s; Kubernetes alone 360 s; ratio 0.16, goal of 0.15 missed",
+    "hang-volume, POST 10 s: the pod syncs a write elsewhere after 90 s; Kubernetes alone 360 s; ratio 0.25, goal of 0.3 met",
+  ]);
+  expect(JSON.parse(lines.at(-1) ?? "").ratios).toEqual({ "power-loss-volume-post-10": 0.16, "hang-volume-post-10": 0.25 });
+});
+
 test("a failure without a baseline gives no ratio", () => {
   expect(() => rowsOf([...alone, { side: "lightsout", failure: "power-loss", post: 60, podRuns: 40 }])).toThrow("not measured");
 });
 
 test("a pod has run twice only if the heartbeats of its own containers overlap", () => {
-  const first = { app: "db", worker: "w1", from: 0, until: 10 };
-  const moved = { app: "db", worker: "w2", from: 20, until: 90 };
+  const first = { app: "db", worker: "w1", lines: [], from: 0, until: 10 };
+  const moved = { app: "db", worker: "w2", lines: [], from: 20, until: 90 };
   expect(hasRunTwice([first, { ...first, app: "web", until: 90 }, moved], "db")).toBe(false);
   expect(hasRunTwice([{ ...first, until: 21 }, moved], "db")).toBe(true);
   expect(hasRunTwice([first, moved, { ...first, from: 50, until: 51 }], "db")).toBe(true);

@@ -2,12 +2,14 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { gateway } from "./control-plane.ts";
 
-const port = 7000;
+export const heartbeatPort = 7000;
 
 /** The time in which one container really ran, in milliseconds of the wall clock. Kubernetes cannot know that for a lost Node. */
 export interface Lifetime {
   readonly app: string;
   readonly worker: string;
+  /** The lines that it has sent. Each begins with the app and the worker. */
+  readonly lines: string[];
   readonly from: number;
   until: number;
 }
@@ -15,11 +17,11 @@ export interface Lifetime {
 /** The fields of a container that sends a heartbeat every second. */
 export const heartbeatContainer = (app: string): object => ({
   env: [{ name: "WORKER", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } }],
-  command: ["sh", "-c", `trap 'exit 0' TERM; while echo ${app} $WORKER; do sleep 1; done | busybox nc ${gateway} ${port} & wait`],
+  command: ["sh", "-c", `trap 'exit 0' TERM; while echo ${app} $WORKER; do sleep 1; done | busybox nc ${gateway} ${heartbeatPort} & wait`],
 });
 
 /** Listens for heartbeats. The returned list grows, oldest first. */
-export function recordHeartbeats(): readonly Lifetime[] {
+export function recordHeartbeats(address = gateway): readonly Lifetime[] {
   const lifetimes: Lifetime[] = [];
   createServer((socket) => {
     let lifetime: Lifetime | undefined;
@@ -27,12 +29,13 @@ export function recordHeartbeats(): readonly Lifetime[] {
     lines.on("line", (line) => {
       const [app = "", worker = ""] = line.split(" ");
       if (!lifetime) {
-        lifetime = { app, worker, from: Date.now(), until: 0 };
+        lifetime = { app, worker, lines: [], from: Date.now(), until: 0 };
         lifetimes.push(lifetime);
       }
+      lifetime.lines.push(line);
       lifetime.until = Date.now();
     });
-  }).listen(port, gateway);
+  }).listen(heartbeatPort, address);
   return lifetimes;
 }
 

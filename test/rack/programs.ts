@@ -18,6 +18,11 @@ export async function run(program: string, args: readonly string[], cwd = "."): 
   }
 }
 
+/** Runs `ip` once for each line of arguments. */
+export async function ip(...lines: string[]): Promise<void> {
+  for (const line of lines) await run("ip", line.split(" "));
+}
+
 /** Runs a program at a terminal, at which somebody answers yes to every question. Returns what it has printed, or throws with that. */
 export async function runAgreeing(program: string, args: readonly string[], cwd: string, env = process.env): Promise<string> {
   const line = [program, ...args].map((word) => shellWord(word)).join(" ");
