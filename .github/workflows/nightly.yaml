@@ -46,3 +46,39 @@ jobs:
           echo "NATS_SERVER_NEW=$(command -v nats-server)" >> "$GITHUB_ENV"
       - name: Test
         run: ${{ matrix.command }}
+
+  volumes:
+    name: volumes in the rack
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      # The workers' disk is built from packages of Debian 12.
+      image: node:24-bookworm
+      # The rack creates namespaces, bridges and tap devices.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install the rack's programs
+        run: |
+          apt-get update -qq
+          DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends qemu-system-x86 openipmi ipmitool tgt etcd-server iproute2 e2fsprogs openssl
+      - name: Copy the checkout to a folder that root owns
+        run: cp -r "$GITHUB_WORKSPACE" /tmp/checkout
+      - name: Test
+        working-directory: /tmp/checkout
+        run: HOME=/root npm run test:rack volume-partition volume-power-loss volume-hang volume-drain volume-control
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: rack-logs
+          path: /tmp/lightsout-rack-*/**/*.log

@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { files, read, root } from "#test/docs/pages.ts";
+import { volumeStories } from "#test/rack/volume-stories.ts";
 
 const ci = parse(read(".github/workflows/ci.yaml"));
 const nightly = parse(read(".github/workflows/nightly.yaml"));
@@ -51,6 +52,11 @@ test("the nightly workflow draws fresh seeds for the simulator, fuzz, real-time,
   expect(commands.join(" ")).not.toContain("--seed ");
   const [, version] = /nats-server\/v2 (v[\d.]+)/.exec(read(".ci/run"));
   expect(read(".github/workflows/nightly.yaml")).toContain(`nats-server/v2@${version}\n`);
+});
+
+test("the nightly workflow plays every story with volumes", () => {
+  const { run } = nightly.jobs.volumes.steps.find(({ name }) => name === "Test");
+  expect(run).toBe(`HOME=/root npm run test:rack ${Object.keys(volumeStories).join(" ")}`);
 });
 
 test("without --seed, the simulator draws from a range that has every kind of happening", () => {
