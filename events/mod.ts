@@ -327,6 +327,7 @@ export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } f
 export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./state/settings.ts";
 export { createStorms, type Storm, type Storms } from "./state/storms.ts";
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store/format.ts";
+export { instanceLossRecord, runningInstances } from "./store/instances.ts";
 export { clearLeases, type KnownMachines, type LeaseTimes, machinesOfWorkers, shareOf } from "./store/leases.ts";
 export { createMemoryStore } from "./store/memory-store.ts";
 export { createRecords, followBucket, type Records } from "./store/records.ts";

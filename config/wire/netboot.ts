@@ -131,7 +131,7 @@ export function openNetboot(
       let server: BootServer | undefined = url === undefined ? undefined : serverAt(url, onRefused);
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });
       const served = await listeners.serve(
-        "boot",
+        "netboot.listen",
         // Machines have no API token. The boot server sends no secrets.
         {
           fetch: (request, env) => downloads.serve(request, env) ?? server?.fetch(request, env) ?? early(),

@@ -224,6 +224,7 @@ const kinds = {
   certificate: {},
   configuration: {},
   workers: {},
+  instances: {},
   controller: {},
   notify: {},
   "sign-on": {},

@@ -32,6 +32,7 @@ import {
   validEvent,
   type Worker,
   waitsFor,
+  withinOr,
   withTitle,
 } from "#events";
 import { readReports } from "../gpus/probes/report.ts";
@@ -231,6 +232,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const open = (await seen<Partial<RunSummary>>("runs")).filter(({ run }) => run !== undefined);
     const attention = runtime.localProblems.addTo(await seen<AttentionEntry>("attention"));
     const waiting = (what: AttentionEntry["severity"]) => attention.filter(({ severity }) => severity === what).length;
+    const freeze = frozen().catch(() => undefined);
     return {
       ok: detail.ok,
       store: detail,
@@ -239,7 +241,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
         working: open.filter(({ status }) => status !== "parked").length,
         parked: open.filter(({ status }) => status === "parked").length,
       },
-      frozen: (await frozen().catch(() => undefined)) !== undefined,
+      // A probe must not wait for the retries of a store that is known to be down.
+      frozen: (await (detail.ok ? freeze : withinOr(runtime.clock, 500, freeze, undefined))) !== undefined,
       attention: { urgent: waiting("urgent"), normal: waiting("normal"), news: waiting("news") },
       upToDate: configs.refused() === undefined,
     };

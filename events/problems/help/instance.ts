@@ -212,6 +212,14 @@ export const instanceHelp = {
     causes: "A configuration change reached only some hosts.",
     steps: [step("Give every host the same configuration, check it on each, and reload", "lightsout config check")],
   },
+  instances: {
+    meaning: "A Lightsout instance died at least 15 minutes ago, and none has replaced it. The other instances do its work.",
+    causes: "Its host is down, it cannot reach NATS, or it cannot start. An instance that you stop is not reported.",
+    steps: [
+      step("On its host, check the setup, and start Lightsout again", "lightsout doctor"),
+      step("If the instance is permanently gone, accept the problem", "lightsout accept instances/missing"),
+    ],
+  },
   controller: {
     meaning: "One of Lightsout's background tasks keeps failing, or hangs. The message names the task.",
     causes: "A system that the task depends on is failing, or Lightsout has a bug.",
