@@ -180,3 +180,17 @@ test("a failing liveness check is no hang while a guest runs, nor if the check h
     await rig.clock.sleep(6 * minutes);
     expect(await recoveriesOf(rig)).toEqual([]);
   }));
+
+test("an approved recovery waits for a silent BMC, and continues when it answers", () =>
+  withRig(loneHost(), async (rig) => {
+    const sent = watchPower(rig);
+    const host = rig.hypervisors.host("pve1");
+    host.hang();
+    await requestFor(rig);
+    host.bmc.silent = true;
+    await approve(rig);
+    await until(rig, "the run stalls", async () => (await recoveriesOf(rig))[0].stalled);
+    host.bmc.silent = false;
+    expect(await endOfRecovery(rig)).toMatch(/Verified guests: cp-01, w-01$/);
+    expect(sent("pve1")).toEqual(cycle);
+  }));
