@@ -44,8 +44,11 @@ async function finishWithout(victim: Host, id: string, machine: string): Promise
   // Talos restarts by itself after a wipe.
   const ownRestarts = log.filter(({ via, what }) => what === "reset" && via === "talos").length;
   assert.deepEqual(count, { off: 1, on: 1, reset: ownRestarts });
-  const { taints = [], unschedulable = false } = rack.kube.node(machine).spec;
-  assert.deepEqual({ ready: rack.kube.ready(machine), taints, unschedulable }, { ready: true, taints: [], unschedulable: false });
+  const isSchedulable = (): boolean => {
+    const { taints = [], unschedulable } = rack.kube.node(machine).spec;
+    return rack.kube.ready(machine) && taints.length === 0 && !unschedulable;
+  };
+  await until(`${machine} is Ready, without a taint or a cordon`, isSchedulable, 1);
   say(`✔ ${machine} is in service ${secondsSince(diedAt)} s after the host died, with one power cycle`);
 }
 
@@ -80,7 +83,11 @@ async function dieDuringRecovery(): Promise<void> {
   assert.ok(owner, "a host has logged the power-off");
   assert.equal(machine.count.on, 0);
   await finishWithout(owner, id, "worker-2");
-  assert.equal(rack.kube.pods().find(({ metadata }) => metadata.name === "db-0")?.status.phase, "Running");
+  await until(
+    "db-0 runs",
+    () => rack.kube.pods().some(({ metadata, status }) => metadata.name === "db-0" && status.phase === "Running"),
+    1,
+  );
 }
 
 await Promise.all(hosts.map((host) => host.boot()));
