@@ -29,7 +29,7 @@ export interface Setup {
   readonly machines?: readonly string[];
   /** The machine under test. Default `w-01`. */
   readonly target?: string;
-  /** Default: two minutes. */
+  /** Default: two minutes. A VM always needs 30 s. */
   readonly bootMs?: number;
   /** The target's keys in lightsout.yaml. Default: a Redfish BMC. */
   readonly targetKeys?: object;
@@ -96,8 +96,8 @@ function worldOf(config: Config, clock: FakeClock, { bootMs = 2 * minutes, hasRe
   const machines = machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc }));
   const world = createFakeWorld(clock, { machines, etcd: true });
   Object.assign(world.api, { watchMs: pace.lookMs.nodes, datesUnknownNodes: true });
-  for (const { bmc, host } of world.machines()) {
-    host.bootMs = bootMs;
+  for (const { bmc, facts, host } of world.machines()) {
+    host.bootMs = facts.bmc?.kind === "proxmox" ? 30_000 : bootMs;
     if (hasResetTime !== false) Object.assign(bmc, { reportsResets: true, bootSignal: { kind: "reset-time" } });
   }
   return world;
@@ -217,6 +217,8 @@ export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => 
     return await play(rig);
   } finally {
     rig?.lightsout.kill();
+    // An open read of the real driver has a real timer, which would keep this process alive.
+    if (setup.proxmox) await rig?.clock.sleep(5 * minutes);
     rig?.clock.kill();
     Math.random = random;
   }

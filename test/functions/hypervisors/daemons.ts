@@ -68,6 +68,8 @@ export async function runDaemons(cluster: ProxmoxCluster<FakeGuest>, hosts: read
     const awayMs = awayFor(box.name, isAway);
     updateMembership(box.name, isAway, awayMs);
     const guests = vms.filter(({ node }) => node === box.name);
+    // Whatever a test does to a guest, it cannot boot on a hung host.
+    if (host.isHung()) for (const vm of guests) vm.host.box.hang();
     const managed = guests.filter(({ ha }) => ha === "started" || ha === "fence");
     // The default watchdog is part of the kernel, and hangs with it.
     const isArmed = managed.length > 0 && !host.hasToStartGuests && !host.isHung();

@@ -20,6 +20,8 @@ export interface Hypervisors extends Pick<ProxmoxCluster<FakeGuest>, "nodes" | "
   /** `undefined` for a machine that is no VM. */
   vm(machine: string): FakeVm | undefined;
   guestsOf(host: string): readonly FakeVm[];
+  /** The host of a VM, if that host is silent. */
+  silentHostOf(machine: string): string | undefined;
   /** Migrates a VM, and returns whether it has arrived. If its old host dies meanwhile, the VM stays locked. */
   migrate(machine: string, to: string, ms?: number): Promise<boolean>;
   /** Cuts only the host's cluster network: its API and its guests still answer. */
@@ -80,7 +82,7 @@ export function createHypervisors(world: FakeWorld, clock: Clock, layout: Layout
   const endpointsOf = (permits: ReadonlyMap<string, Permit>): Endpoints => ({
     nodeAt: (address) => names.find((name) => addressOf(layout, name) === address),
     isUp: (node) => host(node).up(),
-    isDropped: (machine) => vm(machine)?.host.box.bmc.silent ?? false,
+    isDropped: (vmid) => vms.find((one) => one.vmid === vmid)?.host.box.bmc.silent ?? false,
     answer(request, at, machine) {
       requests.push(`${at} ${request.method} ${request.url.pathname}${request.url.search}`);
       if (request.method !== "GET") {
@@ -99,6 +101,7 @@ export function createHypervisors(world: FakeWorld, clock: Clock, layout: Layout
     guestsOf,
     migrate,
     requests,
+    silentHostOf: (machine) => names.find((name) => name === vm(machine)?.node && !host(name).up()),
     split(name, isSplit = true) {
       hosts.get(name).isSplit = isSplit;
     },

@@ -12,8 +12,8 @@ const forwardTimeoutMs = 30_000;
 export interface Endpoints {
   nodeAt(address: string): string;
   isUp(node: string): boolean;
-  /** Whether the requests of this machine's driver are dropped. */
-  isDropped(machine: string): boolean;
+  /** Whether requests about this VM get no answer. */
+  isDropped(vmid: number): boolean;
   answer(request: DeviceRequest, at: string, machine: string): DeviceAnswer;
 }
 
@@ -31,9 +31,10 @@ export function createTransport({ answer, isDropped, isUp, nodeAt }: Endpoints, 
     };
 
     await clock.sleep(oneWayMs, signal).catch(notConnected);
-    if (!isUp(at) || isDropped(machine)) await clock.sleep(connectTimeoutMs, signal).finally(notConnected);
+    if (!isUp(at)) await clock.sleep(connectTimeoutMs, signal).finally(notConnected);
     await gate?.();
-    const arrives = isUp(targetOf(url).node ?? at);
+    const { node = at, vmid } = targetOf(url);
+    const arrives = isUp(node) && !isDropped(vmid);
     const reply = arrives ? answer({ body, headers, method, url }, at, machine) : refuse(595, "Connection timed out");
     const text = JSON.stringify(reply.body);
     await clock.sleep(arrives ? oneWayMs : forwardTimeoutMs, signal).catch(notAnswered);
