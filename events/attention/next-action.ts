@@ -114,7 +114,9 @@ const ifDeviceFails: Rule = (machine, site) => {
   if (run && run.stalled === undefined && Math.abs(site.now - Date.parse(silent.since)) < bmcRestartMs) return undefined;
   const doctor = lightsout("doctor");
   const canRevive = hasBmcAndOutlets(machine, site) && !isRejected(silent) && !failedRevival(site.ledger.get(machine), power);
-  if (!canRevive) return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
+  // A revival cordons the Node first, so it would wait for the Kubernetes API, which may need this machine.
+  if (!canRevive || site.areNodesStale)
+    return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
   // Cutting the outlets would interrupt a boot.
   if (run?.switched && isRestarting(run)) return undefined;
   return { commands: [lightsout("revive", machine), lightsout("why", machine), doctor] };
