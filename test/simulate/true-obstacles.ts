@@ -111,6 +111,11 @@ const obstacles: readonly Obstacle[] = [
     exists: ({ name }, { bmcs }) => bmcs.missedBy(name) > 0,
   },
   {
+    what: "its BMC misses calls, and its outlets need approval",
+    explains: { ask: ["bmc-unreachable"] },
+    exists: ({ facts, name }, { bmcs }) => facts.mains !== undefined && bmcs.missedBy(name) > 0,
+  },
+  {
     what: "etcd needs it for its quorum",
     explains: { ask: ["quorum", "few-control-planes"] },
     exists: isNeededForQuorum,

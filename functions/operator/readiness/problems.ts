@@ -11,6 +11,13 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const { code } = first.readiness;
   const flags = first.needsForcedDrill ? ["--force-off"] : [];
   const needsDrill = code === "drill-lapsed" || (code === "bmc-disproved" && !isDistrusted(first.facts.power));
+  const { run } = first.facts;
+  // A new drill would only wait behind that run, which may be the drill itself.
+  if (needsDrill && run)
+    return {
+      hands: `Let the open run on ${name} finish. Unless it is a drill, drill ${name} afterwards`,
+      commands: [lightsout("show", run.run)],
+    };
   const down = needsDrill ? controlPlaneDownBeside(first, all) : undefined;
   // The guard `quorum` would refuse the drill now.
   if (down)

@@ -8,7 +8,7 @@ import { createVm } from "#test/lab/proxmox-vm.ts";
 import { runDaemons } from "./daemons.ts";
 import { type FakeGuest, type FakeVm, guestOf } from "./guest.ts";
 import { tieGuestsTo } from "./host.ts";
-import { addressOf, type Layout, tokenId, vmsOf } from "./layout.ts";
+import { addressOf, type Layout, tokenId, vmBmc, vmsOf } from "./layout.ts";
 import { createTransport, type Endpoints } from "./network.ts";
 import { notingPermits, openDriver, tokenSecret } from "./powers.ts";
 
@@ -22,6 +22,8 @@ export interface Hypervisors extends Pick<ProxmoxCluster<FakeGuest>, "nodes" | "
   guestsOf(host: string): readonly FakeVm[];
   /** The host of a VM, if that host is silent. */
   silentHostOf(machine: string): string | undefined;
+  /** The hosts that a request about a VM passes: the one at its `bmc.address`, and its own. */
+  routeTo(machine: string): readonly FakeMachine[];
   /** Migrates a VM, and returns whether it has arrived. If its old host dies meanwhile, the VM stays locked. */
   migrate(machine: string, to: string, ms?: number): Promise<boolean>;
   /** Cuts only the host's cluster network: its API and its guests still answer. */
@@ -78,9 +80,10 @@ export function createHypervisors(world: FakeWorld, clock: Clock, layout: Layout
   };
 
   const api = createProxmoxApi(cluster, { user: tokenId, password: tokenSecret });
+  const nodeAt = (address: string): string => names.find((name) => addressOf(layout, name) === address);
   const requests: string[] = [];
   const endpointsOf = (permits: ReadonlyMap<string, Permit>): Endpoints => ({
-    nodeAt: (address) => names.find((name) => addressOf(layout, name) === address),
+    nodeAt,
     isUp: (node) => host(node).up(),
     isDropped: (vmid) => vms.find((one) => one.vmid === vmid)?.host.box.bmc.silent ?? false,
     answer(request, at, machine) {
@@ -102,6 +105,7 @@ export function createHypervisors(world: FakeWorld, clock: Clock, layout: Layout
     migrate,
     requests,
     silentHostOf: (machine) => names.find((name) => name === vm(machine)?.node && !host(name).up()),
+    routeTo: (machine) => (vm(machine) ? [nodeAt(vmBmc(layout, machine).address), vm(machine).node].map(host) : []),
     split(name, isSplit = true) {
       hosts.get(name).isSplit = isSplit;
     },
