@@ -22,8 +22,10 @@ import { isSilentUnnoticed } from "../../shared/fleet/leases.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
 import { lastEtcdReading } from "../../shared/records/control-plane.ts";
+import { causeOf } from "../../shared/rules/diagnosis/facts.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
 import { hindranceOfDiagnosis, hindranceOfReach, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
+import { attemptsFor, isOwnPowerCycle } from "../../shared/rules/repair.ts";
 import type { FleetView } from "../fleet-view.ts";
 import type { Objection } from "../preflight.ts";
 import { type RecoveryPath, recoveryPathsIn } from "../recovery-path.ts";
@@ -95,7 +97,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const ofPower = failure ? failedPower(facts, failure, path) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen), unreached(facts)];
+    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen), unreached(facts), recentRepair(facts)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
     // The recovery without quorum writes nothing to the cluster, and does not need its API.
     if (!path.withoutQuorum) obstacles.push(ofEtcd, dependencyOnItself(machine.name, "api", look, isAccepted));
@@ -203,6 +205,13 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   if (ports.cluster.absent)
     return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
   return nodes ? undefined : { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
+}
+
+/** The guard `again` counts a repair's power cycle only once there is an incident, which a serving machine does not have. */
+function recentRepair({ health, machine, repairs }: MachineFacts): Obstacle | undefined {
+  const trouble = health?.trouble;
+  if (trouble?.servingSince === undefined || !attemptsFor(repairs, causeOf(machine.name, trouble)).some(isOwnPowerCycle)) return undefined;
+  return { says: "ask", key: "again/repair", reason: "a repair has power-cycled it, and it has not been healthy for long enough since" };
 }
 
 const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>

@@ -62,6 +62,8 @@ export const reasons = {
   // Outages and work in progress
   lost: wait(30, "elsewhere"),
   again: wait(30, "elsewhere"),
+  // A machine that has failed repeatedly needs six hours to count as healthy.
+  "again/repair": wait(7 * 60, "elsewhere"),
   burst: wait(30, "elsewhere"),
   storm: wait(30, "elsewhere"),
   battery: wait(15, "elsewhere"),
