@@ -56,7 +56,7 @@ export const hasQuorum = (cluster: Cluster, at: string): boolean =>
 /** All guests as they really are. */
 export function listGuests({ others, vms }: Cluster): ListedGuest[] {
   const own = vms.map((vm): ListedGuest => {
-    const { name, status, vmid } = statusOf(vm);
+    const { name = vm.host.name, status, vmid } = statusOf(vm);
     return { type: "qemu", vmid, name, status, node: vm.node, lock: vm.lock, hastate: vm.ha };
   });
   return [...own, ...others];
