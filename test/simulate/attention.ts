@@ -88,7 +88,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors,
   const isBlind = () => observed.except("api-down", !world.api.reachable);
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
-  const needsDeadHost = (name: string) => hypervisors?.routeTo(name).some((host) => !host.up()) ?? false;
+  const hasBrokenRoute = (name: string) => hypervisors?.hasBrokenRoute(name) ?? false;
   const stillApplies: Readonly<Record<string, (entry: AttentionEntry) => boolean>> = {
     question: ({ run }) => runs.some((one) => one.run === run && one.status === "asking"),
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
@@ -100,11 +100,11 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors,
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),
     lost: ({ machines }) => isBlind() || some(machines, ({ node, reports }) => !reports() || !node.exists),
-    bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns, name }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns() || needsDeadHost(name)),
+    bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns, name }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns() || hasBrokenRoute(name)),
     cordon: ({ machines }) => isBlind() || some(machines, ({ node }) => node.unschedulable),
     taint: ({ machines }) => isBlind() || some(machines, ({ node }) => node.taintedAt !== undefined),
     running: ({ machines }) => isBlind() || some(machines, ({ up }) => up()),
-    "host-down": ({ machines }) => some(machines, ({ bmc }) => bmc.silent) || machines.some(needsDeadHost),
+    "host-down": ({ machines }) => some(machines, ({ bmc }) => bmc.silent) || machines.some(hasBrokenRoute),
     cluster: () => !world.api.reachable,
     node: ({ machines }) => isBlind() || some(machines, ({ node }) => !node.exists),
     freeze: () => freeze !== undefined,

@@ -22,8 +22,8 @@ export interface Hypervisors extends Pick<ProxmoxCluster<FakeGuest>, "nodes" | "
   guestsOf(host: string): readonly FakeVm[];
   /** The host of a VM, if that host is silent. */
   silentHostOf(machine: string): string | undefined;
-  /** The hosts that a request about a VM passes: the one at its `bmc.address`, and its own. */
-  routeTo(machine: string): readonly FakeMachine[];
+  /** Whether the VM's own host, or the one at its `bmc.address`, is silent or has left the cluster. */
+  hasBrokenRoute(machine: string): boolean;
   /** Migrates a VM, and returns whether it has arrived. If its old host dies meanwhile, the VM stays locked. */
   migrate(machine: string, to: string, ms?: number): Promise<boolean>;
   /** Cuts only the host's cluster network: its API and its guests still answer. */
@@ -105,7 +105,10 @@ export function createHypervisors(world: FakeWorld, clock: Clock, layout: Layout
     migrate,
     requests,
     silentHostOf: (machine) => names.find((name) => name === vm(machine)?.node && !host(name).up()),
-    routeTo: (machine) => (vm(machine) ? [nodeAt(vmBmc(layout, machine).address), vm(machine).node].map(host) : []),
+    hasBrokenRoute(machine) {
+      const route = vm(machine) ? [nodeAt(vmBmc(layout, machine).address), vm(machine).node] : [];
+      return route.some((name) => cluster.down.has(name));
+    },
     split(name, isSplit = true) {
       hosts.get(name).isSplit = isSplit;
     },
