@@ -8,6 +8,7 @@ import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from 
 import { minuteMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
 import { adviceForHold, manualStep } from "./advice.ts";
+import { hasBmcAndOutlets } from "./devices.ts";
 import { adviceForQuestion, isRestarting, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -49,12 +50,14 @@ export function downHosts(site: SiteRecords): ReadonlyMap<string, DownHost> {
 
 const nameOf = (host: SeenHost): string => host.machine ?? hostLabel(host);
 
+/** Whether nothing is left that could switch a declared host. Outlets can replace a silent BMC. */
+const isDark = (host: string, site: SiteRecords): boolean => site.power.get(host)?.silent !== undefined && !hasBmcAndOutlets(host, site);
+
 /** `undefined` if Lightsout cannot start the host. */
 function adviceToStart({ machine }: SeenHost, site: SiteRecords): Advice | undefined {
-  if (machine === undefined) return undefined;
+  if (machine === undefined || isDark(machine, site)) return undefined;
   const [run] = runsOf(machine, site);
   if (run?.status === "asking") return adviceForQuestion(run);
-  if (site.power.get(machine)?.silent) return undefined;
   if (run) return { commands: [lightsout("show", run.run)] };
   return adviceForHold(machine, site) ?? (isOff(machine, site) ? { commands: [lightsout("power on", machine)] } : undefined);
 }
@@ -62,7 +65,8 @@ function adviceToStart({ machine }: SeenHost, site: SiteRecords): Advice | undef
 /** The request to restart or start the host, if that is all that an operator needs to see. A host that is off may not start again. */
 function requestFor({ guests, host: { machine } }: DownHost, site: SiteRecords): RunSummary | undefined {
   const stage = fenceOf(guests[0], site)?.stage;
-  if (machine === undefined || stage === "confirmed" || (stage === "unplug" && isOff(machine, site))) return undefined;
+  if (machine === undefined || isDark(machine, site) || stage === "confirmed" || (stage === "unplug" && isOff(machine, site)))
+    return undefined;
   return runsOf(machine, site).find(({ status }) => status === "asking");
 }
 
@@ -81,11 +85,16 @@ function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   return start ?? manualStep(stage === "plug-in" ? "plug-in" : "check-machine", hands, vm);
 }
 
-/** What to do about a VM whose host is down, or that was fenced by an operator and has not started with its host. */
-export function adviceForGuest(vm: string, site: SiteRecords): Advice | undefined {
+/** Whether an operator has fenced the VM, and it has not started with its host. */
+export function isLeftStopped(vm: string, site: SiteRecords): boolean {
   const { host, silent, state } = site.power.get(vm) ?? {};
-  if (!host) return undefined;
-  if (!silent && state === "off" && fenceOf(vm, site)?.stage === "plug-in") return { commands: [lightsout("power on", vm)] };
+  return host !== undefined && !silent && state === "off" && fenceOf(vm, site)?.stage === "plug-in";
+}
+
+/** What to do about a VM whose host is down, or has been. */
+export function adviceForGuest(vm: string, site: SiteRecords): Advice | undefined {
+  if (!site.power.get(vm)?.host || (site.attested.has(vm) && !fenceOf(vm, site))) return undefined;
+  if (isLeftStopped(vm, site)) return { commands: [lightsout("power on", vm)] };
   const down = downHosts(site).get(vm);
   // The VM's own recovery may need approval, for its fence or for its outlets.
   return down && !runsOf(vm, site).some(({ status }) => status === "asking") ? adviceFor(down, site) : undefined;

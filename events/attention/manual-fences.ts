@@ -1,6 +1,6 @@
 import { type Problem, problemId } from "../problems/problem.ts";
 import { type ManualFence, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
-import { downHosts } from "./hosts.ts";
+import { downHosts, isLeftStopped } from "./hosts.ts";
 import { runsOf } from "./machine-runs.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, type SiteRecords, severityOfDown } from "./site.ts";
@@ -33,7 +33,7 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
       subject,
       severity,
       machines: [machine],
-      what,
+      what: isLeftStopped(machine, site) ? `${machine} is off, and its host is back. You may start it` : what,
       why: severity === "urgent" ? withUrgentDetail(why, machine, fence, site) : why,
       ...nextAction(machine, site),
       since: new Date(openedAt).toISOString(),

@@ -25,6 +25,8 @@ export interface ProxmoxCluster<Machine extends Guest> {
   readonly nodes: Set<string>;
   /** The nodes that have lost contact with all others. Their VMs may run on. */
   readonly down: Set<string>;
+  /** The address that each node reports. Default: none. */
+  readonly ips: Map<string, string>;
   /** The list at the moment when a node lost contact. That node keeps it, and the others keep the status of its guests for a while. */
   readonly lastLists: Map<string, { readonly guests: readonly ListedGuest[]; hasExpired: boolean }>;
   /** The token's rights. */
@@ -43,6 +45,7 @@ export const createCluster = <Machine extends Guest>(
   others: [],
   nodes: new Set(nodes),
   down: new Set(),
+  ips: new Map(),
   lastLists: new Map(),
   rights: new Set(["VM.Audit", "VM.PowerMgmt", "VM.Config.Disk", "VM.Config.Options"]),
   faults: { noTokens: false },
@@ -89,6 +92,7 @@ export function membersOf(cluster: Cluster, at: string): object[] {
     id: `node/${name}`,
     name,
     nodeid: size === 1 ? 0 : index + 1,
+    ip: cluster.ips.get(name),
     local: Number(name === at),
     online: Number(areInContact(cluster, at, name)),
   }));

@@ -14,7 +14,7 @@ export interface Proxmox extends HttpsDevice, ProxmoxCluster<Host> {
   /** Replaces the node's certificate, as its daily job does before that expires. */
   renew(): void;
   /** Opens the API of another node on a free port. It is silent while that node is down. */
-  listenOn(node: string): Promise<HttpsDevice>;
+  listenOn(node: string, where?: Listening): Promise<HttpsDevice>;
 }
 
 /** Returns a function that issues a node's certificate by one authority (pve-cluster, PVE/Cluster/Setup.pm). */

@@ -8,7 +8,7 @@ const allMessages = ({ phones }: HostsRig): string => JSON.stringify(phones.of(o
 test.for([undefined, "pve1", "pve2"])("a dead host is one problem, and its stateless pods move in 40 s (shared address: %s)", (via) =>
   withHosts({ layout: { via, onboot: true } }, async (rig) => {
     rig.pve1.feed(false);
-    await rig.pass(4 * minutes);
+    await rig.pass(3 * minutes);
     expect(rig.movedAt.web).toBeLessThanOrEqual(40_000);
     expect(await idsOf(rig)).toEqual(["host-down/pve1"]);
     expect(allMessages(rig)).toContain("The Proxmox host pve1 is not responding");

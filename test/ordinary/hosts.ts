@@ -9,6 +9,7 @@ const hosts = { pve1: ["cp-01", "w-01", "w-02"], pve2: ["cp-02", "w-03"], pve3: 
 function extend(rig: OrdinaryRig) {
   const { box, clock, lightsout, world } = rig;
   const pods = startPods(rig);
+  rig.hypervisors.host("pve1").host.bootMs = 30_000;
   /** The milliseconds until each pod was replaced on a running machine. */
   const movedAt: Record<string, number> = {};
   const tainted = new Set<string>();

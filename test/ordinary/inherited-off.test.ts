@@ -60,3 +60,26 @@ test("the placement is checked again at the taint", () =>
     await rig.pass(10 * minutes);
     expect([rig.tainted.has("w-01"), rig.box.isReady(), rig.box.node.unschedulable]).toEqual([false, true, false]);
   }));
+
+test("a BMC that read Off while the host ran proves nothing when the host loses its network", () =>
+  withHosts({ declaredHosts }, async (rig) => {
+    rig.pve1.bmc.reads = { state: "off", raw: "Off" };
+    await rig.pass(3 * minutes);
+    rig.pve1.isolate();
+    await rig.pass(4 * minutes);
+    expect([...rig.tainted]).toEqual([]);
+  }));
+
+test("the host stays off while a fenced VM has pods, and then the operator is asked", () =>
+  withHosts({ declaredHosts }, async (rig) => {
+    const { box, pve1 } = rig;
+    pve1.press("off");
+    await rig.until(() => rig.tainted.has("w-01"));
+    Object.defineProperty(box, "pods", { get: () => [{ name: "stuck-0", owner: "StatefulSet/stuck" }], set: () => undefined });
+    void rig.type("lightsout power on pve1");
+    await rig.pass(9 * minutes);
+    expect(pve1.power()).toBe("off");
+    const { run } = (await rig.problems()).find(({ what }) => what.includes("not known to be freed"));
+    void rig.type(`lightsout approve ${run} --yes`);
+    await rig.until(() => pve1.power() === "on");
+  }));

@@ -14,8 +14,10 @@ import {
   type VmHost,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
+import { lastRenewal } from "../../shared/fleet/leases.ts";
 import { unprovenNow, whatAnswersOn } from "../../shared/probes/mains.ts";
 import { judgeIdentity } from "../../shared/rules/identity.ts";
+import type { Renewal } from "../../shared/rules/storms.ts";
 
 type Sources = Pick<Ports, "cluster" | "drills" | "inventory" | "mains" | "os" | "power">;
 
@@ -27,9 +29,15 @@ const clockSkewMs = 30_000;
 const wasIdentified = (machine: Machine, seen: PowerSeen | undefined): boolean =>
   seen?.bmc !== undefined && judgeIdentity(machine, seen.bmc.identity, undefined).says !== "refuse";
 
+/** A renewal that this instance has seen is dated by its own clock. Otherwise the kubelet's timestamp is used, if it is one. */
+function renewalTime(renewal: Renewal | undefined, timestamp = ""): number {
+  if (renewal?.wasSeen) return renewal.at;
+  return /^\d{4}-/.test(timestamp) ? Date.parse(timestamp) : Number.NaN;
+}
+
 /** Whether the VM has renewed its lease while its host read Off. That reading is false then, or is about another machine. */
-const hasOutlived = (leaseRenewed: string, host: PowerSeen | undefined): boolean =>
-  host?.state === "off" && Date.parse(leaseRenewed) - Date.parse(host.since ?? "") > clockSkewMs;
+const hasOutlived = (renewedAt: number, host: PowerSeen | undefined): boolean =>
+  host?.state === "off" && renewedAt - Date.parse(host.since ?? "") > clockSkewMs;
 
 /** Outlets cannot tell which machine they feed, so they prove Off only after a drill. */
 async function isProvenOff(host: Machine, seen: PowerSeen | undefined, ports: Sources, signal: AbortSignal | undefined): Promise<boolean> {
@@ -40,7 +48,8 @@ async function isProvenOff(host: Machine, seen: PowerSeen | undefined, ports: So
 }
 
 /** Wraps `ports.power`, which must not know attestations: an operator who confirms that a host is off does not know where its VMs are. */
-export function withInheritedOff(ports: Sources, { clock, store }: Pick<BaseContext, "clock" | "store">): Powers {
+export function withInheritedOff(ports: Sources, runtime: BaseContext): Powers {
+  const { clock, store } = runtime;
   const { cluster, inventory, power } = ports;
   if (hypervisorsIn(inventory).length === 0) return power;
   const lifeOf = memoize((machine: string) => cached(clock, () => whatAnswersOn(machine, ports), silenceMs));
@@ -54,7 +63,8 @@ export function withInheritedOff(ports: Sources, { clock, store }: Pick<BaseCont
     // A dark BMC would delay every reading of every guest by its timeout.
     if (hostSeen?.silent && !host.mains) return undefined;
     const [life, node] = await Promise.all([Promise.all([lifeOf(vm)(), lifeOf(host.name)()]), cluster.node(vm, signal)]);
-    if (life.some((service) => service !== undefined) || hasOutlived(node?.leaseRenewed ?? "", hostSeen)) return undefined;
+    const renewedAt = renewalTime(lastRenewal(runtime, vm), node?.leaseRenewed);
+    if (life.some((service) => service !== undefined) || hasOutlived(renewedAt, hostSeen)) return undefined;
     if (!(await isProvenOff(host, hostSeen, ports, signal))) return undefined;
 
     const now = await power.of(vm).placement?.(signal);
