@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { powerRecord } from "#events";
+import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
 import { type HostsRig, withHosts } from "./hosts.ts";
 import { minutes } from "./rig.ts";
 
@@ -34,14 +36,20 @@ test.for<[string, (rig: HostsRig) => unknown]>([
   }),
 );
 
-test("a VM that has migrated unnoticed, and runs unreachable, is not fenced when its old host goes off", () =>
-  withHosts({ declaredHosts }, async (rig) => {
-    await rig.hypervisors.migrate("w-01", "pve2", 1000);
-    rig.hypervisors.host("pve2").isolate();
+test("a VM that runs on an unreachable host inherits nothing from the host that is stored for it", () =>
+  withHosts({ declaredHosts, layout: { hosts: { pve1: ["w-01", "w-02"], pve2: [], pve3: ["cp-01"], pve4: [], pve5: [] } } }, async (rig) => {
+    const { clock, hypervisors, lightsout, world } = rig;
+    const { store } = lightsout.worker.runtime;
+    const before = await powerRecord.get(store, "w-01");
+    await hypervisors.migrate("w-01", "pve2", 1000);
+    hypervisors.host("pve2").isolate();
     rig.pve1.press("off");
-    await expect(rig.lightsout.ports.power.of("w-01").state()).rejects.toThrow();
-    await rig.pass(5 * minutes);
+    await rig.pass(3 * minutes);
     expect(rig.tainted).not.toContain("w-01");
+    await powerRecord.change(store, "w-01", () => before);
+    const power = withInheritedOff(hypervisors.portsOf(world.ports, clock), { clock, store });
+    await expect(power.of("w-01").state()).rejects.toThrow("pve2 does not answer");
+    expect(await power.of("w-02").state()).toMatchObject({ state: "off", inheritedFrom: "pve1" });
   }));
 
 test("a VM under HA is left to Proxmox, which starts it elsewhere", () =>
