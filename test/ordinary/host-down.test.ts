@@ -18,14 +18,15 @@ test.for([undefined, "pve1", "pve2"])("a dead host is one problem, and its state
   }),
 );
 
+// The evicted pod goes to w-04. On w-03 it would be suspected of causing both failures.
 test("a VM on another host is recovered while one host hangs", () =>
-  withHosts({}, async (rig) => {
+  withHosts({ layout: { hosts: { pve1: ["cp-01", "w-01", "w-02"], pve2: ["cp-02", "w-03"], pve3: ["cp-03", "w-04"] } } }, async (rig) => {
     const other = rig.world.machine("w-03");
     rig.pve1.hang();
     await rig.pass(15 * minutes);
     other.hang();
     await rig.pass(8 * minutes);
-    expect([other.writes.map(({ verb }) => verb), serves(other)]).toEqual([["force-off", "power-on"], true]);
+    expect([other.writes.map(({ verb }) => verb), serves(other)], allMessages(rig)).toEqual([["force-off", "power-on"], true]);
     expect(await idsOf(rig)).toContain("host-down/pve1");
   }));
 

@@ -46,15 +46,9 @@ export function withHosts(
   play: (rig: HostsRig) => Promise<void>,
 ): Promise<void> {
   const proxmox = { hosts, ...layout };
-  const story = process.env.STORY ? (line: string) => void process.stdout.write(`${line}\n`) : undefined; // TEMP
-  return withRig({ story, machines: Object.values(proxmox.hosts).flat().toSorted(), bootMs: minutes, proxmox, ...setup }, async (rig) => {
+  return withRig({ machines: Object.values(proxmox.hosts).flat().toSorted(), bootMs: minutes, proxmox, ...setup }, async (rig) => {
     rig.begin();
-    const x = extend(rig);
-    try {
-      await play(x);
-    } finally {
-      console.log("MOVED", x.movedAt);
-    } // TEMP2
+    await play(extend(rig));
     expect(rig.world.violations()).toEqual([]);
   });
 }

@@ -37,20 +37,23 @@ test.for<[string, (rig: HostsRig) => unknown]>([
 );
 
 test("a VM that runs on an unreachable host inherits nothing from the host that is stored for it", () =>
-  withHosts({ declaredHosts, layout: { hosts: { pve1: ["w-01", "w-02"], pve2: [], pve3: ["cp-01"], pve4: [], pve5: [] } } }, async (rig) => {
-    const { clock, hypervisors, lightsout, world } = rig;
-    const { store } = lightsout.worker.runtime;
-    const before = await powerRecord.get(store, "w-01");
-    await hypervisors.migrate("w-01", "pve2", 1000);
-    hypervisors.host("pve2").isolate();
-    rig.pve1.press("off");
-    await rig.pass(3 * minutes);
-    expect(rig.tainted).not.toContain("w-01");
-    await powerRecord.change(store, "w-01", () => before);
-    const power = withInheritedOff(hypervisors.portsOf(world.ports, clock), { clock, store });
-    await expect(power.of("w-01").state()).rejects.toThrow("pve2 does not answer");
-    expect(await power.of("w-02").state()).toMatchObject({ state: "off", inheritedFrom: "pve1" });
-  }));
+  withHosts(
+    { declaredHosts, layout: { hosts: { pve1: ["w-01", "w-02"], pve2: [], pve3: ["cp-01"], pve4: [], pve5: [] } } },
+    async (rig) => {
+      const { clock, hypervisors, lightsout, world } = rig;
+      const { store } = lightsout.worker.runtime;
+      const before = await powerRecord.get(store, "w-01");
+      await hypervisors.migrate("w-01", "pve2", 1000);
+      hypervisors.host("pve2").isolate();
+      rig.pve1.press("off");
+      await rig.pass(3 * minutes);
+      expect(rig.tainted).not.toContain("w-01");
+      await powerRecord.change(store, "w-01", () => before);
+      const power = withInheritedOff(hypervisors.portsOf(world.ports, clock), lightsout.worker.runtime);
+      await expect(power.of("w-01").state()).rejects.toThrow("pve2 does not answer");
+      expect(await power.of("w-02").state()).toMatchObject({ state: "off", inheritedFrom: "pve1" });
+    },
+  ));
 
 test("a VM under HA is left to Proxmox, which starts it elsewhere", () =>
   withHosts({ declaredHosts, layout: { ha: ["w-01"] } }, async (rig) => {

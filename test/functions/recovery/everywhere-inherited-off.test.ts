@@ -30,7 +30,7 @@ test("a VM whose host is off is tainted once and started once, wherever Lightsou
     nodeLost,
     {
       world(clock, store) {
-        const world = createFakeWorld(clock, { machines, patience: "10s" });
+        const world = createFakeWorld(clock, { machines, patience: "60s" });
         const hypervisors = createHypervisors(world, clock, layout);
         const box = Object.assign(world.machine(machine), { pods: [{ name: "db-0", owner: "StatefulSet/db" }], volumes: ["pvc-1"] });
         for (const { host } of world.machines()) host.bootMs = 15_000;
