@@ -70,6 +70,9 @@ function requestFor({ guests, host: { machine } }: DownHost, site: SiteRecords):
   return runsOf(machine, site).find(({ status }) => status === "asking");
 }
 
+/** The wait for the fences of its guests is a normal part of a host's restart. */
+const isRestartingHost = (run: RunSummary): boolean => isRestarting(run) || (run.status === "waiting" && run.guard === "fenced-guests");
+
 function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const [vm] = guests;
   const { stage = "check" } = fenceOf(vm, site) ?? {};
@@ -78,7 +81,7 @@ function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const start = adviceToStart(host, site);
   if (stage === "confirmed") return manualStep("leave-off", hands, vm);
   // Nobody is sent to unplug a host that Lightsout is restarting.
-  const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestarting);
+  const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestartingHost);
   if (start && (isRestarted || requestFor({ guests, host }, site))) return start;
   if (stage === "unplug")
     return withCommands(manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)), ...(start?.commands ?? []));
