@@ -4,6 +4,7 @@ import { table } from "./markdown.ts";
 /** The tables of docs/getting-started/what-happens-if.md, from the stored results of the ordinary failures. */
 export const whatHappens = (): Readonly<Record<string, string>> => ({
   "worker-failures": resultTable("failures", "the worker"),
+  "host-failures": resultTable("hypervisor", "the host"),
 });
 
 function resultTable(name: keyof typeof published, subject: string): string {
