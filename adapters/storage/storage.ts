@@ -6,7 +6,7 @@ import { readOtherLayouts } from "./longhorn-shards.ts";
 import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 import { cephRemoval, longhornRemoval } from "./removal.ts";
-import { createUncheckedStorage } from "./unchecked.ts";
+import { createUncheckedNodes, describeUnchecked, uncheckedWarning } from "./unchecked.ts";
 
 export type { ReadObjects };
 
@@ -42,18 +42,15 @@ export function createStorage(options: {
       });
     return found.flatMap((items) => items ?? []);
   };
-  const unchecked = kind === "auto" ? createUncheckedStorage(readObjects, clock) : undefined;
-  // The Node may be deleted already, so its labels are not consulted.
-  const wipeWarning: Storage["wipeWarning"] = async (signal) => {
-    // A rebuild may be what repairs the API, so a failed reading must not stop it.
-    const found = await unchecked?.describe(true, signal).catch(ignoreDeviceFailure);
-    return found && `${found}. Make sure that every volume has a replica on another machine`;
-  };
+  const uncheckedNodes = createUncheckedNodes(readObjects, clock);
+  // A rebuild may be what repairs the API, so a failed reading must not stop it.
+  const wipeWarning: Storage["wipeWarning"] = async (signal) =>
+    kind === "auto" ? uncheckedWarning(readObjects, signal).catch(ignoreDeviceFailure) : undefined;
   return {
     wipeWarning,
     async nodes(signal, filter) {
       const known = await readEach((name) => holders[name](readObjects, signal));
-      return new Map([...(unchecked && !filter?.onlyKnown ? await unchecked.nodes(filter?.isFresh === true, signal) : []), ...known]);
+      return new Map([...(kind === "auto" && !filter?.onlyKnown ? await uncheckedNodes(filter?.isFresh === true, signal) : []), ...known]);
     },
     async removalEffects(node, signal) {
       const effects = await readEach((name) => removals[name](readObjects, node, signal));
@@ -63,7 +60,7 @@ export function createStorage(options: {
     devices: async (of, node, signal) => (asked.includes(of) ? devices[of](readObjects, node, signal) : undefined),
     lostWithNode: async (node, pods, signal) =>
       pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,
-    async health(signal, { isFresh } = { isFresh: true }) {
+    async health(signal) {
       try {
         const results = await Promise.all(
           asked.map(async (name) => [name, await kinds[name as keyof typeof kinds](readObjects, clock, signal)] as const),
@@ -74,8 +71,8 @@ export function createStorage(options: {
         const unhealthy = there.filter(({ healthy }) => !healthy);
         if (unhealthy.length > 0) return { healthy: false, why: unhealthy.map(({ why }) => why).join("; ") };
         if (there.length > 0) return { healthy: true, why: there.map(({ why }) => why).join("; ") };
-        const found = await unchecked?.describe(isFresh, signal);
-        if (found !== undefined) return { healthy: true, unchecked: true, why: found };
+        const unchecked = kind === "auto" ? await describeUnchecked(readObjects, signal) : undefined;
+        if (unchecked !== undefined) return { healthy: true, unchecked: true, why: unchecked };
         return {
           healthy: true,
           none: true,

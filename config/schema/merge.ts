@@ -10,7 +10,6 @@ import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeChecks } from "./checks.ts";
 import { listFirmware } from "./firmware.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
-import { checkHypervisor, forHypervisor, proxmoxPort } from "./hypervisor.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
 import type { ConfigFinding } from "./problem.ts";
@@ -24,7 +23,6 @@ export interface MachineConfig {
   readonly serial?: string;
   readonly macs: readonly string[];
   readonly role: Role;
-  readonly hypervisor?: { readonly node: string };
   readonly pool: string;
   readonly rack?: string;
   readonly domains: readonly string[];
@@ -80,16 +78,6 @@ const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
 
 /** Merges a machine with the values of its pool, then of `defaults`, then the built-in defaults. The most specific value wins. */
 export function mergeMachine(written: WrittenMachine, above: Inherited, report: (finding: ConfigFinding) => void): MachineConfig {
-  const role = written.role ?? above.pool?.role ?? above.defaults.role ?? "worker";
-  if (role !== "hypervisor") return mergeValues(written, role, above, report);
-  const defaults = { ...forHypervisor(above.defaults), alive: proxmoxPort };
-  const inherited = { defaults, pool: above.pool && forHypervisor(above.pool), trust: above.trust, patience: above.patience };
-  const merged = mergeValues(written, "worker", inherited, report);
-  checkHypervisor(written, merged, report);
-  return { ...merged, node: merged.name, hypervisor: { node: merged.node } };
-}
-
-function mergeValues(written: WrittenMachine, role: Role, above: Inherited, report: (finding: ConfigFinding) => void): MachineConfig {
   const { defaults, pool: shared } = above;
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
@@ -99,6 +87,7 @@ function mergeValues(written: WrittenMachine, role: Role, above: Inherited, repo
   // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address, or a kind that needs none.
   const hasBmc = written.bmc !== undefined || inherited.address !== undefined || needsNoAddress(inherited.kind) || atMachine !== undefined;
   const bmc = hasBmc ? completeBmc({ ...atMachine, ...given }, written, report) : undefined;
+  const role = written.role ?? shared?.role ?? defaults.role ?? "worker";
   const talos = mergeTalos(
     { site: above.talos, shared: [defaults.talos, shared?.talos], own: written.talos },
     { role, hardware: [pool, bmc?.kind ?? "no BMC", `${gpus} GPUs`].join(", ") },
@@ -147,7 +136,7 @@ function mergeValues(written: WrittenMachine, role: Role, above: Inherited, repo
     trust: written.trust ?? shared?.trust ?? above.trust,
     disposable: written.disposable ?? shared?.disposable ?? false,
     pet: written.pet ?? shared?.pet ?? defaults.pet ?? false,
-    carriesLightsout: written.carriesLightsout ?? false,
+    carriesLightsout: written.carriesLightsout,
     foundOff: written.foundOff ?? shared?.foundOff ?? defaults.foundOff ?? "ask",
   };
 }

@@ -64,7 +64,6 @@ export {
   drillPassed,
   drillRequested,
   drillsRequested,
-  hypervisorLost,
   machineFoundOff,
   machineIdentified,
   machineRebootRequested,

@@ -18,7 +18,6 @@ export default defineRunbook(
     traits: {
       operation: "a BMC restart",
       worksOn: "machine",
-      acceptsHypervisor: true,
       takesOverFrom: [],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,

@@ -22,8 +22,6 @@ function replicaOf(pod: FakePod, machine?: FakeMachine): Replica {
   };
 }
 
-export const replicasOn = (machine: FakeMachine): Replica[] => machine.pods.filter(isReplica).map((pod) => replicaOf(pod, machine));
-
 /** The fake scheduler gives a replacement the name of the old pod. A pending pod with another name therefore counts as older than any loss. */
 const pendingReplicaOf = (pod: FakePod): Replica => ({ ...replicaOf(pod), createdAt: 0, error: "Unschedulable: no Node fits" });
 
@@ -32,11 +30,13 @@ export function createFakeReplicas(
   { machines, pendingPods }: { readonly machines: readonly FakeMachine[]; pendingPods(): readonly FakePod[] },
   of: (machine: string, operation: string) => FakeMachine,
 ): Pick<Cluster, "replicaStates" | "claimedVolumes"> {
+  const replicasOn = (machine: FakeMachine): Replica[] => machine.pods.filter(isReplica).map((pod) => replicaOf(pod, machine));
   return {
-    async replicaStates(namespace) {
+    async replicaStates(scope) {
+      if ("machine" in scope) return replicasOn(of(scope.machine, "read pods"));
       of(machines[0]?.name ?? "", "read pods");
       const all = [...machines.flatMap(replicasOn), ...pendingPods().map(pendingReplicaOf)];
-      return all.filter(({ workload }) => workload.startsWith(`${namespace}/`));
+      return all.filter(({ workload }) => workload.startsWith(`${scope.namespace}/`));
     },
     async claimedVolumes(): Promise<ClaimedVolume[]> {
       of(machines[0]?.name ?? "", "read attachments");

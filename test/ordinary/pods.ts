@@ -9,7 +9,6 @@ const database = { name: "db-0", owner: "StatefulSet/db", hasClaims: true, volum
 export interface Pods {
   /** Lets the controllers, the scheduler and the kubelets work once. */
   reconcile(): void;
-  statelessRuns(): boolean;
   bothRun(): boolean;
   /** How many containers of the database run. */
   copies(): number;
@@ -52,6 +51,5 @@ export function startPods({ box, clock, world }: OrdinaryRig): Pods {
     attachVolume();
   };
   reconcile();
-  const statelessRuns = (): boolean => hostOf(web) !== undefined;
-  return { reconcile, statelessRuns, bothRun: () => statelessRuns() && copies.has(hostOf(database)), copies: () => copies.size };
+  return { reconcile, bothRun: () => hostOf(web) !== undefined && copies.has(hostOf(database)), copies: () => copies.size };
 }

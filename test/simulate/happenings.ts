@@ -11,7 +11,6 @@ import { inFaultyBmcs } from "./faulty-bmcs.ts";
 import { inFaultyFunctions } from "./faulty-functions.ts";
 import { inFirmware } from "./firmware.ts";
 import { inGpus } from "./gpus.ts";
-import { onHypervisors } from "./hypervisor-faults.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
@@ -95,7 +94,6 @@ const kinds = {
   ...inRemovals,
   ...withStarts,
   ...withDarkBmcs,
-  ...onHypervisors,
 };
 export type What = keyof typeof kinds;
 

@@ -21,7 +21,6 @@ import {
 } from "#events";
 import { baselineRecord } from "../records/baseline.ts";
 import { healthRecord } from "../records/diagnosis.ts";
-import { reachRecord } from "../records/reach.ts";
 import { repairRecord } from "../records/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
@@ -93,7 +92,7 @@ export async function readFacts(
       asked: isAttested ? "off" : undefined,
       // The stored reading of a silent BMC says off once the machine is attested.
       isAttested: Boolean(isAttested) || (attested.has(name) && power?.state === "off"),
-      cluster: machine.hypervisor ? "none" : cluster,
+      cluster,
       node,
       load: load?.nodes.get(machine.node),
       incident: incident?.state === "open" ? incident : undefined,
@@ -104,9 +103,8 @@ export async function readFacts(
       gpus: machine.gpus > 0 ? gpusRecord.in(seen, name) : undefined,
       baseline: baselineRecord.in(seen, name),
       repairs: repairRecord.in(seen, name),
-      hasTalos: !ports.talos.absent && !machine.hypervisor,
+      hasTalos: !ports.talos.absent,
       health,
-      outOfReach: ports.talos.absent ? undefined : reachRecord.in(seen, name),
       restraint: health?.trouble && restraintOn(machine),
     };
   };
