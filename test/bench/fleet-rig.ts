@@ -32,7 +32,7 @@ export const cpuMs = ({ cpu }: Used) => (cpu.user + cpu.system) / 1000;
 
 interface World {
   /** Writes a configuration for these machines, and returns its file. */
-  configure(more: Readonly<Record<string, unknown>>, name?: string): string;
+  configure(more: Readonly<Record<string, unknown>>): string;
   /** Stops the kubelets of this many machines. */
   lose(count: number): void;
   /** Gives a machine the pods of `addTypicalPods`. */
@@ -54,7 +54,7 @@ export async function startWorld(size: number, { talos = false } = {}): Promise<
     world.once("exit", (code) => reject(new Error(`the simulated machines exited with ${code}`)));
   });
   return {
-    configure: (more, name = "lightsout.yaml") => configure(join(folder, name), JSON.parse(line), more),
+    configure: (more) => configure(folder, JSON.parse(line), more),
     lose: (count) => void world.stdin.write(`lose ${count}\n`),
     addPods: (machine) => void world.stdin.write(`pods ${machine}\n`),
     async requests() {
@@ -115,13 +115,13 @@ interface Described {
   readonly machines: readonly { name: string; uuid: string; port: number }[];
 }
 
-function configure(file: string, { kubeconfig, machines, talosconfig }: Described, more: Readonly<Record<string, unknown>>): string {
-  const folder = dirname(file);
+function configure(folder: string, { kubeconfig, machines, talosconfig }: Described, more: Readonly<Record<string, unknown>>): string {
   writeFileSync(join(folder, "kubeconfig"), kubeconfig, { mode: 0o600 });
   writeFileSync(join(folder, "password"), "secret", { mode: 0o600 });
   if (talosconfig) writeFileSync(join(folder, "talosconfig"), talosconfig, { mode: 0o600 });
   const rows = machines.map(({ name, port, uuid }) => `${name},${uuid},${port}\n`);
   writeFileSync(join(folder, "machines.csv"), `name,uuid,bmc.port\n${rows.join("")}`, { mode: 0o600 });
+  const file = join(folder, "lightsout.yaml");
   const config = {
     site: "bench",
     http: { listen: "127.0.0.1:0" },

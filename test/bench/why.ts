@@ -30,8 +30,7 @@ const ways = {
     const response = await fetch(`${url}/v1/machines/${machine}/why`);
     if (!response.ok) throw new Error(`why ${machine}: ${response.status} ${await response.text()}`);
     const { forecast } = (await response.json()) as Why;
-    if (checkout === thisCheckout && !forecast?.workloads.length)
-      process.stdout.write(`why ${machine} has no forecast, so its time is too short\n`);
+    if (checkout === thisCheckout && !forecast?.workloads.length) throw new Error(`why ${machine} has no forecast`);
   },
 };
 
@@ -54,12 +53,11 @@ export async function why(): Promise<Record<string, number>> {
   if (size < machines.length) throw new Error(`the size is ${size}, but must be at least ${machines.length}`);
   const world = await startWorld(size);
   const site = (name: string): string =>
-    world.configure({ store: { embedded: { path: `./${name}.db` } }, trust: "auto", evictAfter: "30s" }, `${name}.yaml`);
+    world.configure({ store: { embedded: { path: `./${name}.db` } }, trust: "auto", evictAfter: "30s" });
   try {
     for (const machine of machines) world.addPods(machine);
-    const [ourFile, theirFile] = [site("ours"), site("theirs")];
-    const ourTimes = await measure(thisCheckout, ourFile);
-    const theirTimes = await measure(other, theirFile);
+    const ourTimes = await measure(thisCheckout, site("ours"));
+    const theirTimes = await measure(other, site("theirs"));
     const ratios: Record<string, number> = {};
     for (const [index, way] of Object.keys(ways).entries()) {
       const [ours = 0, theirs = 0] = [ourTimes[index], theirTimes[index]];
