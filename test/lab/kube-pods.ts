@@ -9,8 +9,6 @@ import type { KubeStore } from "./kube-store.ts";
 
 export interface PodSpec {
   readonly name: string;
-  /** The pod, and a successor of the same name, have the conditions Ready and ContainersReady while they run. */
-  readonly reportsReadiness?: boolean;
   /** @default "default" */
   readonly namespace?: string;
   /** Absent: pending until a node takes it. */
@@ -59,7 +57,6 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
   const { store, clock, nodes, gcMs } = options;
   const unevictable = new Set<string>();
   const sticky = new Set<string>();
-  const reporting = new Set<string>();
   const unmountMs = new Map<string, number>();
   const since = new Map<string, number>();
   const missing = new Map<string, SimPod>();
@@ -116,15 +113,6 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
     }
     schedulePods(store, clock);
   };
-  /** The node controller changes only the condition Ready, and the kubelet restores it when it returns. */
-  const reportReadiness = (pod: SimPod) => {
-    if (!reporting.has(keyOf(pod)) || pod.status.phase !== "Running") return;
-    const status = nodes.ready(pod.spec.nodeName ?? "") ? "True" : "False";
-    if (pod.status.conditions?.find(({ type }) => type === "Ready")?.status === status) return;
-    const ready = { type: "Ready", status, reason: "", lastTransitionTime: kubeTime(clock) };
-    const conditions = [ready, { ...ready, type: "ContainersReady", status: "True" }];
-    store.put("pods", { ...pod, status: { ...pod.status, conditions } } as SimPod);
-  };
   const live = (pod: SimPod) => {
     const node = pod.spec.nodeName;
     if (!node || !nodes.kubeletUp(node)) return;
@@ -178,7 +166,6 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
     add(spec) {
       const pod = store.put("pods", podObject(spec)) as SimPod;
       if (spec.unevictable) unevictable.add(keyOf(pod));
-      if (spec.reportsReadiness) reporting.add(keyOf(pod));
       if (spec.sticky) sticky.add(keyOf(pod));
       if (spec.unmountMs !== undefined) unmountMs.set(keyOf(pod), spec.unmountMs);
       const owner = pod.metadata.ownerReferences?.[0];
@@ -194,7 +181,6 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       for (const node of store.list("nodes") as SimNode[]) collect(node);
       for (const pod of pods().filter(isOrphan)) remove(terminate(pod));
       for (const pod of pods()) live(pod);
-      if (reporting.size > 0) for (const pod of pods()) reportReadiness(pod);
       schedule();
     },
   };

@@ -33,7 +33,7 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
   /** Makes a machine with a database hang. */
   async function hang(context: TestContext, machine: string, keys: object = {}) {
     const scene = await startScene(context, { machines, change: (config) => Object.assign(config, keys) });
-    scene.rack.kube.addPod({ name: "postgres-0", node: machine, owner: "StatefulSet", reportsReadiness: true });
+    scene.rack.kube.addPod({ name: "postgres-0", node: machine, owner: "StatefulSet" });
     scene.host(machine).faults.hang = true;
     const page = await openPage(browser, scene.lightsout.url, phone);
     const card = cardOf(page, machine);
@@ -94,7 +94,7 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     await card.getByText("None", { exact: true }).waitFor();
     expect(scene.tainted("mini-01")).toBe(true);
 
-    const downtime = /default\/StatefulSet\/postgres-0 was down for \d.*, and became Ready on gpu-01/;
+    const downtime = /default\/StatefulSet\/postgres was down for \d.*, and became Ready on gpu-01/;
     await scene.until("the report has the downtime", async () => downtime.test(JSON.stringify(await scene.call("GET", "/v1/report"))));
     for (const view of ["machines/mini-01", "report"]) {
       await page.goto("about:blank");
@@ -104,7 +104,7 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     await page.goto(`${scene.lightsout.url}/#/machines/gpu-01`);
     await page
       .locator("section", { hasText: "If it fails" })
-      .getByText(/StatefulSet\/postgres-0\s*Moves after the fence/)
+      .getByText(/StatefulSet\/postgres\s*Moves after the fence/)
       .waitFor();
   });
 });
