@@ -91,6 +91,7 @@ export {
   type BmcIdentity,
   type Disproof,
   freshLeaseMs,
+  hostLabel,
   isDistrusted,
   isPossibleDraw,
   isPowerKey,
@@ -103,6 +104,8 @@ export {
   powerKey,
   powerReadSince,
   powerRecord,
+  silentHostOf,
+  type VmHost,
   type Watts,
   wattsKey,
 } from "./observed/power.ts";
@@ -189,6 +192,7 @@ export {
   sourceOfRun,
 } from "./runs/journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./runs/journal-queries.ts";
+export { hypervisorApproval, nameToConfirm } from "./runs/named-approval.ts";
 export {
   codeOfAct,
   endingText,
@@ -316,13 +320,14 @@ export {
   switchedOffBy,
   withLife,
 } from "./state/ledger.ts";
-export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText } from "./state/manual-fence.ts";
+export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText, vmFenceText } from "./state/manual-fence.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
 export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdEnd, holdsCovering, pinKey, settingsOf } from "./state/settings.ts";
 export { createStorms, type Storm, type Storms } from "./state/storms.ts";
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store/format.ts";
+export { instanceLossRecord, runningInstances } from "./store/instances.ts";
 export { clearLeases, type KnownMachines, type LeaseTimes, machinesOfWorkers, shareOf } from "./store/leases.ts";
 export { createMemoryStore } from "./store/memory-store.ts";
 export { createRecords, followBucket, type Records } from "./store/records.ts";

@@ -28,6 +28,7 @@ import powerOn from "./power/power-on.ts";
 import restartBmc from "./power/restart-bmc.ts";
 import endEviction from "./recovery/end-eviction.ts";
 import evictEarly from "./recovery/evict-early.ts";
+import hypervisorLost from "./recovery/hypervisor-lost.ts";
 import lateReturn from "./recovery/late-return.ts";
 import nodeLost from "./recovery/node-lost.ts";
 import recover from "./recovery/recover.ts";
@@ -62,6 +63,7 @@ export const builtinFunctions: readonly FunctionSpec[] = [
   recoverEach,
   quorumLost,
   controlPlaneLost,
+  hypervisorLost,
   repair,
   repairNow,
   gpuRepair,

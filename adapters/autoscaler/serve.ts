@@ -4,6 +4,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { explain, isSameJson, LightsoutError, RefusedError } from "#events";
+import { listenHint } from "../listen-hint.ts";
 import { CloudProvider } from "./gen/externalgrpc_pb.ts";
 import type { NodeGroups } from "./port.ts";
 import { createService } from "./service.ts";
@@ -69,7 +70,7 @@ async function listenAt({ host, port }: Listen, first: MutualTls | undefined) {
   server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
   await once(server.listen(port, host), "listening").catch((error: NodeJS.ErrnoException) => {
     throw new LightsoutError("LO_AUTOSCALER", `cannot listen for cluster-autoscaler on ${host}:${port} (${error.code})`, {
-      hint: "Set autoscaler.listen to an address of this host and a free port",
+      hint: listenHint(error.code, "autoscaler.listen"),
     });
   });
   let used = first;

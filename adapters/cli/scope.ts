@@ -31,20 +31,29 @@ export function readMachine(given: string): string {
   throw new Failure("usage", "The machine's name is empty", { hint: "`lightsout machines` lists them" });
 }
 
-/** Returns the named machines, or all machines of a pool or a rack. */
+/** Returns the named machines, or all machines of a pool or a rack except its hypervisors. */
 export async function chooseMachines(shell: Shell, names: readonly string[], options: GroupOptions): Promise<readonly string[]> {
   const groups = groupsOf(names, options);
   if (groups.length === 0) return checkNames(shell, names);
+  const found = await readGroup(shell, options);
+  const chosen = found.flatMap(({ hypervisor, name }) => (hypervisor ? [] : name));
+  if (chosen.length > 0) return chosen;
+  throw new Failure("failed", `Only hypervisors are in ${groups.map(scopeText).join(" and ")}`, {
+    hint: "Specify each hypervisor by name",
+  });
+}
+
+async function readGroup(shell: Shell, options: GroupOptions): Promise<readonly InventoryEntry[]> {
   const found = (await readInventory(shell)).filter(isIn(options));
-  if (found.length > 0) return found.map(({ name }) => name);
-  throw new Failure("failed", `No machine is in ${groups.map(scopeText).join(" and ")}`, {
+  if (found.length > 0) return found;
+  throw new Failure("failed", `No machine is in ${groupsOf([], options).map(scopeText).join(" and ")}`, {
     hint: "`lightsout machines --wide` shows pools and racks",
   });
 }
 
 /** Throws if no machine is in the pool or the rack. Otherwise a list would answer a typo with "nothing is wrong". */
 export async function checkGroup(shell: Shell, options: GroupOptions): Promise<void> {
-  if ((options.pool ?? options.rack) !== undefined) await chooseMachines(shell, [], options);
+  if ((options.pool ?? options.rack) !== undefined) await readGroup(shell, options);
 }
 
 /**

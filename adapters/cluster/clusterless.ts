@@ -23,6 +23,7 @@ export const clusterless: Cluster = {
   missingForOwners: async () => [],
   evict: noCluster,
   replicas: async () => new Map(),
+  podsAndReplicas: async () => ({ pods: [], replicas: [] }),
   replicaStates: async () => [],
   claimedVolumes: async () => [],
   attachments: async () => [],

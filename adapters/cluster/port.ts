@@ -47,8 +47,10 @@ export interface Cluster {
     signal?: AbortSignal,
     only?: { readonly readyWithout: string },
   ): Promise<ReadonlyMap<string, number>>;
-  /** The replicas on a machine or in a namespace. */
-  replicaStates(scope: { readonly machine: string } | { readonly namespace: string }, signal?: AbortSignal): Promise<readonly Replica[]>;
+  /** The replicas in a namespace. */
+  replicaStates(namespace: string, signal?: AbortSignal): Promise<readonly Replica[]>;
+  /** A machine's pods and the replicas among them, from one request. Like `podsWithOwners`, it reads no persistent volumes. */
+  podsAndReplicas(machine: string, signal?: AbortSignal): Promise<PodsAndReplicas>;
   /** The PersistentVolumes that are bound to a claim. */
   claimedVolumes(signal?: AbortSignal): Promise<readonly ClaimedVolume[]>;
   /** Names of the volumes still attached to the Node (VolumeAttachments). */
@@ -155,6 +157,8 @@ export interface Replica {
   /** Its PersistentVolumeClaims, as `namespace/name`. */
   readonly claims: readonly string[];
 }
+
+export type PodsAndReplicas = { readonly pods: readonly PodView[]; readonly replicas: readonly Replica[] };
 
 export interface ClaimedVolume {
   readonly name: string;

@@ -5,11 +5,13 @@ import { checkOpen, type Listen, type Servable, type Served, serveHttp } from ".
 /** Servers that keep listening while the app behind them is replaced. */
 export interface Listeners {
   /**
-   * Serves an app as `serveHttp` does. If an app of the same `part` is already served at this address, the new app takes over without
+   * Serves an app as `serveHttp` does. If an app of the same `key` is already served at this address, the new app takes over without
    * interruption. If the new app is closed first, the previous one answers again. Throws `LO_RELOAD` if only one of the two has a
    * certificate.
+   *
+   * @param key the configuration key of the address
    */
-  serve(part: string, app: Servable, listen: Listen, certificate?: KeyPair): Promise<Served>;
+  serve(key: `${string}.listen`, app: Servable, listen: Listen, certificate?: KeyPair): Promise<Served>;
 }
 
 /** One of the apps that are served at an address. The newest one answers. */
@@ -22,8 +24,8 @@ interface ServedApp {
 export function createListeners(): Listeners {
   const open = new Map<string, { readonly apps: ServedApp[]; readonly server: Served }>();
   return {
-    async serve(part, app, listen, certificate) {
-      const place = `${part} ${typeof listen === "string" ? listen : `${listen.host} ${listen.port}`}`;
+    async serve(key, app, listen, certificate) {
+      const place = `${key} ${typeof listen === "string" ? listen : `${listen.host} ${listen.port}`}`;
       const there = open.get(place);
       const apps = there?.apps ?? [];
       const before = apps.at(-1);
@@ -38,7 +40,7 @@ export function createListeners(): Listeners {
       }
       const mine: ServedApp = { app, certificate };
       apps.push(mine);
-      const server = there?.server ?? (await serveHttp(newestOf(apps, app), { listen, certificate }));
+      const server = there?.server ?? (await serveHttp(newestOf(apps, app), { listen, key, certificate }));
       open.set(place, { apps, server });
       const show = () => {
         const newest = apps.at(-1)?.certificate;

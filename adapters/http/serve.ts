@@ -3,6 +3,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { type Clock, LightsoutError, systemClock } from "#events";
+import { listenHint } from "../listen-hint.ts";
 import { isLoopback } from "../url-host.ts";
 import type { App } from "./app.ts";
 import type { KeyPair } from "./certificate.ts";
@@ -33,12 +34,14 @@ const tlsOptions = { minVersion: "TLSv1.2", handshakeTimeout: 10_000 } as const;
 /**
  * Serves the API, over TLS if there is a certificate. Throws `LO_HTTP_OPEN` for an address that others can reach while no tokens are
  * configured, `LO_HTTP_LISTEN` for an invalid address, and `LO_HTTP_PORT` if the server cannot listen on the port.
+ *
+ * @param options.key the configuration key of the address, for errors
  */
 export async function serveHttp(
   app: Servable,
-  options: { listen: Listen; certificate?: KeyPair | undefined; clock?: Clock; limits?: Partial<Limits> },
+  options: { listen: Listen; key?: string; certificate?: KeyPair | undefined; clock?: Clock; limits?: Partial<Limits> },
 ): Promise<Served> {
-  const { certificate, clock = systemClock } = options;
+  const { certificate, clock = systemClock, key = "http.listen" } = options;
   const { host, port } = checkOpen(app, options.listen);
   const listener = getRequestListener(app.fetch, {
     overrideGlobalObjects: false,
@@ -58,7 +61,7 @@ export async function serveHttp(
     outgoing.once("close", () => server.listening || setImmediate(() => server.closeIdleConnections())),
   );
   limitConnections({ ...defaultLimits, ...options.limits }, server, listener, clock);
-  await begin(server, host, port);
+  await begin(server, host, port, key);
   const { address, port: bound, family } = server.address() as AddressInfo;
   return {
     url: `${secure ? "https" : "http"}://${family === "IPv6" ? `[${address}]` : address}:${bound}`,
@@ -76,18 +79,15 @@ export function checkOpen({ guarded }: Pick<App, "guarded">, listen: Listen): { 
   });
 }
 
-const begin = (server: Server, host: string, port: number): Promise<void> =>
+const begin = (server: Server, host: string, port: number, key: string): Promise<void> =>
   new Promise((resolve, reject) => {
-    server.once("error", (error: NodeJS.ErrnoException) =>
-      reject(
-        new LightsoutError("LO_HTTP_PORT", `cannot listen on ${host}:${port} (${error.code ?? error.message})`, {
-          hint:
-            error.code === "EADDRINUSE"
-              ? "The port is in use; is Lightsout or its lab already running? Choose another port in http.listen, or with LIGHTSOUT_LISTEN=127.0.0.1:<port>"
-              : "Check http.listen",
-        }),
-      ),
-    );
+    server.once("error", ({ code, message }: NodeJS.ErrnoException) => {
+      const hint =
+        code === "EADDRINUSE" && key === "http.listen"
+          ? "The port is in use; is Lightsout or its lab already running? Choose another port in http.listen, or with LIGHTSOUT_LISTEN=127.0.0.1:<port>"
+          : listenHint(code, key);
+      reject(new LightsoutError("LO_HTTP_PORT", `cannot listen on ${host}:${port} (${code ?? message})`, { hint }));
+    });
     server.listen({ host, port }, resolve);
   });
 

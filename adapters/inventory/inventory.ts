@@ -12,8 +12,9 @@ export function createInventory(options: {
   patience?: (machine: Machine) => Duration;
 }): Inventory {
   const { site, patience = () => "5m" } = options;
-  const machines = Object.freeze([...options.machines]);
-  const byName = keyed(machines, "name");
+  const machines = Object.freeze(options.machines.filter(({ hypervisor }) => !hypervisor));
+  const hypervisors = Object.freeze(options.machines.filter(({ hypervisor }) => hypervisor));
+  const byName = keyed(options.machines, "name");
   const byNode = keyed(machines, "node");
 
   const machine = (name: string): Machine => {
@@ -21,13 +22,14 @@ export function createInventory(options: {
     if (found) return found;
     const near = nearest(name, byName.keys());
     throw new LightsoutError("LO_UNKNOWN_MACHINE", `There is no machine named "${name}" in the inventory of site ${site}`, {
-      hint: near.length > 0 ? `Did you mean ${near.join(" or ")}?` : known(machines),
+      hint: near.length > 0 ? `Did you mean ${near.join(" or ")}?` : known(options.machines),
     });
   };
 
   return {
     site,
     machines: () => machines,
+    hypervisors: () => hypervisors,
     machine,
     has: (name) => byName.has(name),
     byNode: (node) => byNode.get(node),

@@ -5,7 +5,10 @@ import type { Capability } from "../power/port.ts";
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */
 export interface Inventory {
   readonly site: string;
+  /** The machines of the cluster. Hypervisors are not among them, but `machine` and `has` know their names. */
   machines(): readonly Machine[];
+  /** The machines with `role: hypervisor`. */
+  hypervisors?(): readonly Machine[];
   /** Throws `LO_UNKNOWN_MACHINE` with the most similar known names. */
   machine(name: string): Machine;
   has(name: string): boolean;
@@ -26,7 +29,10 @@ export interface Machine {
   readonly uuid?: string;
   readonly serial?: string;
   readonly macs: readonly string[];
+  /** Its role in the cluster. A hypervisor has none, and reads `worker` here. */
   readonly role: Role;
+  /** Present with `role: hypervisor`: the machine runs VMs, and is no Kubernetes Node. `node` is its name in Proxmox. */
+  readonly hypervisor?: { readonly node: string };
   readonly pool: string;
   /** Failure domains that the machine shares with others: switch, PDU. The storm guard counts the losses in each. */
   readonly domains: readonly string[];
@@ -45,7 +51,7 @@ export interface Machine {
   readonly node: string;
   /** Address of the Talos API and the kubelet, if given. */
   readonly address?: string;
-  /** What proves its return if no cluster is configured: `ping://host`, `tcp://host:port`, or an HTTP URL. */
+  /** What proves its return if it has no Node: `ping://host`, `tcp://host:port`, or an HTTP URL. */
   readonly alive?: string;
   readonly gpus: number;
   /** Absent if faults of its GPUs are only reported. */
@@ -115,6 +121,24 @@ export const isIn =
   ({ pool, rack }: Group) =>
   (machine: Group): boolean =>
     (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack);
+
+/** The declared hypervisors. */
+export const hypervisorsIn = (inventory: Inventory): readonly Machine[] => inventory.hypervisors?.() ?? [];
+
+/** The machines of the cluster, and then the hypervisors. */
+export function allMachines(inventory: Inventory): readonly Machine[] {
+  const hypervisors = hypervisorsIn(inventory);
+  return hypervisors.length === 0 ? inventory.machines() : [...inventory.machines(), ...hypervisors];
+}
+
+/**
+ * The declared hypervisor of a VM that Proxmox reports on `node`. Lone hosts often share a name, and are then told apart by the VM's
+ * `bmc.address`. `undefined` if none is declared, or if it could be several.
+ */
+export function hypervisorOf(inventory: Inventory, vm: Machine, node: string): Machine | undefined {
+  const named = hypervisorsIn(inventory).filter(({ hypervisor }) => hypervisor?.node === node.toLowerCase());
+  return named.length === 1 ? named[0] : named.find(({ address }) => address !== undefined && address === vm.bmc?.address);
+}
 
 /** The named machines, each once and in the given order; all machines without `names`. Throws `LO_UNKNOWN_MACHINE`. */
 export const machinesNamed = (inventory: Inventory, names: readonly string[] | undefined): readonly Machine[] =>

@@ -7,6 +7,8 @@ import { applyJsonPatch } from "./json-patch.ts";
 import { givesNodeName, isProtectedLabel } from "./kubernetes.ts";
 import { patchDocuments } from "./merge.ts";
 import { type Release, releaseOf } from "./release.ts";
+import { installsOnMirror, mirrorProblems } from "./rules/boot-mirror.ts";
+import type { ConfigProblem } from "./rules/rule.ts";
 
 /** Facts from the inventory that the machine's configuration must contain. */
 export interface MachineFacts {
@@ -44,6 +46,8 @@ export interface ComposedConfig {
   readonly documents: readonly Document[];
   /** The installer that the base or a patch names, and that the declared one has replaced. */
   readonly replacedInstaller?: string;
+  /** Warnings about the declared disk, if the base or a patch has a RAID array. */
+  readonly diskProblems?: readonly ConfigProblem[];
   /** For workers: settings that kubelets may not set themselves (NodeRestriction). Set them through the Kubernetes API after the join. */
   readonly viaKubernetes: { readonly labels: Readonly<Record<string, string>>; readonly taints: Readonly<Record<string, string>> };
 }
@@ -102,6 +106,7 @@ export function composeMachineConfig(options: {
   return {
     text: printDocuments(documents),
     ...(facts.installer && typeof given === "string" && { replacedInstaller: given }),
+    ...(facts.disk && { diskProblems: mirrorProblems(patched) }),
     documents,
     viaKubernetes,
   };
@@ -134,7 +139,8 @@ const hostname: MakePatch = (now, facts) => {
   return own ? [document("HostnameConfig", { hostname: name, auto: "off" })] : [main({ network: { hostname: name } })];
 };
 
-const install: MakePatch = (now, { disk, installer }) => {
+const install: MakePatch = (now, { disk: declared, installer }) => {
+  const disk = installsOnMirror(now) ? undefined : declared;
   const image = installer && installerImage(installer);
   const unattended = kindOf(now, "UnattendedInstallConfig");
   if (unattended) {

@@ -159,11 +159,11 @@ export function createMachineConfigs(
     },
     async problems(machine, target) {
       try {
-        const { documents, replacedInstaller } = await compose(machine, target);
+        const { diskProblems = [], documents, replacedInstaller } = await compose(machine, target);
         const declaration = of(machine);
         const installer = installerImage(installerOf(declaration, declaration.version));
         const replaced = followed?.of(machine).latest ? [] : replacementProblems(replacedInstaller, installer, declaration);
-        return [...checkMachineConfig(documents, declaration), ...replaced];
+        return [...checkMachineConfig(documents, declaration), ...replaced, ...diskProblems];
       } catch (thrown) {
         if (thrown instanceof LightsoutError) return [problemOf(thrown)];
         throw thrown;

@@ -1,3 +1,4 @@
+import type { ApiError } from "@nats-io/jetstream";
 import {
   checkUsable,
   counted,
@@ -109,7 +110,8 @@ export async function storeOver(link: Link, options: NatsStoreOptions): Promise<
       if (link.closing.aborted) return { ok: false, detail: "nats: closed" };
       if (!link.connected()) return { ok: false, detail: `${link.where}: not connected, trying again. Check that nats-server runs` };
       try {
-        await link.nc.request("$JS.API.INFO", "", { timeout: HEALTH_TIMEOUT });
+        const error = await jetStreamError(link, site);
+        if (error !== undefined) return { ok: false, detail: `${link.where}: ${error}. Check that all its servers run` };
         const { version = "", server_name = "" } = link.nc.info ?? {};
         return {
           ok: true,
@@ -122,6 +124,17 @@ export async function storeOver(link: Link, options: NatsStoreOptions): Promise<
     space: () => readSpace(link, site),
     close: () => link.close(),
   };
+}
+
+/**
+ * Returns the error with which JetStream answers, if any. The stream of events is checked too, because a cluster that has a majority may
+ * have lost the server with the only replica.
+ */
+async function jetStreamError({ nc }: Link, site: string): Promise<string | undefined> {
+  const subjects = ["$JS.API.INFO", `$JS.API.STREAM.INFO.${streamName(site, "events")}`];
+  const replies = await Promise.all(subjects.map((subject) => nc.request(subject, "", { timeout: HEALTH_TIMEOUT })));
+  const [error] = replies.flatMap((reply) => reply.json<{ error?: ApiError }>().error ?? []);
+  return error && `${error.description} (JetStream error ${error.err_code})`;
 }
 
 /** Creates the signer for the events of a store. Returns `undefined` if there is no secret for it. */

@@ -23,6 +23,12 @@ const askFor = (url: string): string[] => [
 /** Exits iPXE and boots the disk. `why` is shown on the machine's console. */
 export const diskScript = (how: DiskBoot, why: string): string => ["#!ipxe", ...echo(why), ...toDisk(how)].join("\n");
 
+/**
+ * Repeats a failed download for at least a minute. The boot server may be restarting, or its address may be moving to another host. The
+ * token stays valid, whereas a boot from the disk would fail the install.
+ */
+const retryLoad = [":retry", "inc attempts || goto disk", `iseq \${attempts} 13 && goto disk ||`, "sleep 5 || goto disk", "goto load"];
+
 /** Boots the arm's profile. While `arm.wiping` is set, this boot wipes the disk, and a later one installs. */
 export function bootScript(url: string, { arm, token }: Offer, how: DiskBoot): string {
   const { kernel, initramfs, args } = arm.profile;
@@ -33,10 +39,14 @@ export function bootScript(url: string, { arm, token }: Offer, how: DiskBoot): s
   return [
     "#!ipxe",
     ...echo(`${arm.machine} boots Talos ${arm.wiping ? "to wipe its disk" : "to install"}`),
+    "set attempts:int32 0",
+    ":load",
     "imgfree",
-    `kernel ${files}/${basename(kernel)} ${line} || goto disk`,
-    `initrd ${files}/${basename(initramfs)} || goto disk`,
-    "boot || goto disk",
+    `kernel ${files}/${basename(kernel)} ${line} || goto retry`,
+    `initrd ${files}/${basename(initramfs)} || goto retry`,
+    "boot ||",
+    "goto disk",
+    ...retryLoad,
     ...toDisk(how),
   ].join("\n");
 }

@@ -17,13 +17,14 @@ export function describe(
 ): Pick<Notification, "text" | "lines" | "advice" | "help"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
+  const needsName = questions.some((question) => question.confirm !== undefined);
   const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
   const sorted = items.toSorted((one, other) => rankOf(one) - rankOf(other));
   // Questions must not hide what makes the phone ring, such as the storm that has caused them.
   const hides = questions.length > maxShown || !items.some(({ question, severity }) => question && severity === "urgent");
   const lead = questions.length > 0 && hides ? items.find(({ question, severity }) => !question && severity === "urgent") : undefined;
   // A locked phone shows only the first line above its buttons.
-  const canApprove = questions.length > 0 && fits && !wipes && !lead;
+  const canApprove = questions.length > 0 && fits && !wipes && !needsName && !lead;
 
   const shown = sorted.filter((item) => item !== lead).slice(0, maxShown);
   const texts = [...(lead ? [cut(lead.what, 250)] : []), ...shown.map(({ what }) => cut(what, longestAsk))];

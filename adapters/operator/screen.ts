@@ -144,6 +144,8 @@ export interface QuestionCard {
   readonly until: number;
   /** What a person must type, because an approval lets disks be wiped. */
   readonly mustType?: string | undefined;
+  /** The name of the hypervisor that an approval must repeat. */
+  readonly confirm?: string | undefined;
   readonly steps: readonly StepToCome[];
   /** How long the machine took to go off and come back in its last drill. */
   readonly usualMs?: number | undefined;

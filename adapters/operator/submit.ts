@@ -107,7 +107,16 @@ const condition = <Data>(
 
 const conditions: ReadonlyMap<string, Condition> = new Map([
   condition(approvalDecided, async (operator, decision, actor) => {
-    const { except } = await findQuestion(operator, decision);
+    const { confirm, except, run } = await findQuestion(operator, decision);
+    if (decision.approve && confirm !== undefined && decision.confirm !== confirm) {
+      throw new LightsoutError(
+        "LO_EVENT_INVALID",
+        `This approval needs the hypervisor's name ${confirm}, but has ${decision.confirm ?? "none"}`,
+        {
+          hint: `lightsout approve ${run} --confirm ${confirm}`,
+        },
+      );
+    }
     if (decision.approve && except === actor) throw ownOrder(actor);
     if (decision.approve && except !== undefined && isUnlisted(actor)) throw unlistedApprover(actor);
   }),

@@ -4,6 +4,7 @@ import type { Os, Probed } from "../os/port.ts";
 import { duration, whole } from "../quantities.ts";
 import { host, secret, section, user } from "../values.ts";
 import type { Downloads } from "./firmware/downloads.ts";
+import type { Transport } from "./http.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
 import type { Tap } from "./transcript.ts";
@@ -63,6 +64,7 @@ export interface DriverOptions {
   readonly downloads?: (() => Downloads | undefined) | undefined;
   /** Who gets the requests and responses, for a transcript. */
   readonly tap?: Tap | undefined;
+  readonly transport?: Transport;
 }
 
 /** One of several machines at an address. */
@@ -71,6 +73,8 @@ export interface Listed {
   readonly keys: Readonly<Record<string, string>>;
   readonly name: string;
   readonly state: string;
+  /** The address of a VM's own host, if another host has listed the VM. */
+  readonly hostAddress?: string | undefined;
 }
 
 export interface OpenDriver<Settings> {

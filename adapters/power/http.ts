@@ -75,8 +75,14 @@ export interface Timeouts {
   readonly idleMs?: number;
 }
 
+/** Replaces the network and the event loop, so that a driver can run in fake time. */
+export interface Transport {
+  connect(machine: string, address: string): Connection;
+  nextTurn(): Promise<void>;
+}
+
 /** How to reach a device that speaks HTTP, and how to log in. */
-export interface HttpDevice extends PasswordSource {
+export interface HttpDevice extends PasswordSource, Partial<Transport> {
   /** Named in errors, and the key of the pinned certificate. */
   readonly machine: string;
   /** Host and port, as in a URL. */
@@ -94,8 +100,9 @@ export interface HttpDevice extends PasswordSource {
 export const httpDeviceOf = (
   machine: string,
   bmc: { address: string; port: number; user: string; password: Secret; tls: BmcTls; spacing?: Duration | undefined },
-  { clock, pins, tap }: { clock: Clock; pins: Pins; tap?: Tap | undefined },
+  { clock, pins, tap, transport }: { clock: Clock; pins: Pins; tap?: Tap | undefined; transport?: Transport },
 ): HttpDevice => ({
+  ...transport,
   machine,
   address: `${hostInUrl(bmc.address)}:${bmc.port}`,
   ...loginOf(bmc),
@@ -121,7 +128,9 @@ export function createConnection(options: {
   tls: TlsCheck;
   timeouts?: Timeouts;
   whenSilent?: string;
+  connect?: Transport["connect"];
 }): Connection {
+  if (options.connect) return options.connect(options.machine, options.address);
   const { machine, address, tls, whenSilent = "Check the BMC's address, power and network" } = options;
   const { connectMs = 10_000, idleMs = 4000, requestMs = 60_000 } = options.timeouts ?? {};
   const connect = createConnector({ machine, tls, connectMs });

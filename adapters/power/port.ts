@@ -1,4 +1,4 @@
-import type { BmcIdentity, Hardware, Permit } from "#events";
+import type { BmcIdentity, Hardware, Permit, VmHost } from "#events";
 import type { Firmware } from "./firmware/port.ts";
 
 export type { BmcIdentity } from "#events";
@@ -65,12 +65,50 @@ export interface Power {
    * recent reading, a healthy roll-up may stand for the parts that were healthy then. Without it every part is read, which can take minutes.
    */
   hardware?(last?: Hardware, signal?: AbortSignal): Promise<Hardware>;
+  /**
+   * Where a VM is now. Every request is sent after this call, to another host of the cluster if the VM's own address is dead. Absent if the
+   * machine is no VM.
+   */
+  placement?(signal?: AbortSignal): Promise<VmPlacement>;
+  /** All hosts of a VM's cluster with their guests, read in the same way as `placement`. */
+  hosts?(signal?: AbortSignal): Promise<HostList>;
   /** Absent if the protocol cannot send events. */
   readonly events?: BmcEvents;
   /** Absent if the protocol can neither update firmware nor change BIOS settings. */
   readonly firmware?: Firmware;
   /** Closes sessions and sockets. */
   close(): Promise<void>;
+}
+
+export interface ListedHost {
+  readonly host: VmHost;
+  /** `offline` only means that the host that answered has lost contact with this host. It never proves Off. */
+  readonly hostState: "online" | "offline" | "unknown";
+}
+
+export interface VmPlacement extends ListedHost {
+  /** Whether the host that answered had quorum. Without it, the list may be outdated. Absent if the account may not read that. */
+  readonly isQuorate?: boolean;
+  /** The task that has locked the VM, such as `migrate` or `backup`. */
+  readonly lock?: string;
+  /** The VM's state in the cluster's high availability (HA), which may start it on another host. Absent if HA leaves it alone. */
+  readonly ha?: string;
+}
+
+export interface HostList extends Pick<VmPlacement, "isQuorate"> {
+  readonly hosts: readonly (ListedHost & { readonly guests: readonly Guest[] })[];
+  /** False if the account may see only some guests, so that a host may carry more than those listed. */
+  readonly seesAllGuests: boolean;
+}
+
+/** A VM or a container. */
+export interface Guest {
+  readonly vmid: number;
+  readonly name: string;
+  /** Up to ten seconds old. A dead host's guests keep their last state for some minutes, and are then `unknown`. */
+  readonly state: "running" | "stopped" | "unknown";
+  /** Its name in the inventory, if it is declared. */
+  readonly machine?: string;
 }
 
 export type RestartRoute = {
@@ -159,6 +197,10 @@ export interface PowerStatus {
   readonly contradicted?: true;
   /** With `off`: a person says so, and the device cannot tell. */
   readonly attested?: true;
+  /** With `off`: the VM cannot be read, and this machine, its host, is proven off. */
+  readonly inheritedFrom?: string;
+  /** The host that has answered for a VM. */
+  readonly host?: VmHost;
   /** With `on`: the operating system is suspended. The machine would resume where it stopped, so it is not off. `on` wakes it. */
   readonly suspended?: true;
   /** What a person should check, if the reading is doubtful. */

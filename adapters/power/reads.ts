@@ -14,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { bootSignals, checkBoot, firmware, gpus, hardware, restartRoute } = power;
+  const { bootSignals, checkBoot, firmware, gpus, hardware, hosts, placement, restartRoute } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -65,6 +65,8 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     ...(bootSignals && { bootSignals: (options, signal) => read("read boot signals", signal, (within) => bootSignals(options, within)) }),
     ...(restartRoute && { restartRoute: (signal: AbortSignal) => read("find a route for a restart", signal, restartRoute) }),
     ...(gpus && { gpus: (signal?: AbortSignal) => read("read GPUs", signal, gpus) }),
+    ...(placement && { placement: (signal?: AbortSignal) => read("find the VM's host", signal, placement) }),
+    ...(hosts && { hosts: (signal?: AbortSignal) => read("list the hosts", signal, hosts) }),
     ...(hardware && {
       hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),
     }),

@@ -6,9 +6,12 @@ export interface Storage {
    * Whether one more machine may be taken down now. Storage that is unhealthy, does not respond or gives an unknown response means no. A
    * cluster without replicated storage means yes, with `none`, and `why` names what was looked for. Storage that Lightsout cannot
    * check means yes, with `unchecked`.
+   *
+   * @param volumes with `isFresh: false`, the choice between `none` and `unchecked` may be an hour old, which saves listing all volumes
    */
   health(
     signal?: AbortSignal,
+    volumes?: { readonly isFresh: boolean },
   ): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true; readonly unchecked?: true }>;
   /**
    * The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. Without

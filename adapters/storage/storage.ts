@@ -6,7 +6,7 @@ import { readOtherLayouts } from "./longhorn-shards.ts";
 import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 import { cephRemoval, longhornRemoval } from "./removal.ts";
-import { createUncheckedNodes, describeUnchecked, uncheckedWarning } from "./unchecked.ts";
+import { createUncheckedStorage } from "./unchecked.ts";
 
 export type { ReadObjects };
 
@@ -42,15 +42,18 @@ export function createStorage(options: {
       });
     return found.flatMap((items) => items ?? []);
   };
-  const uncheckedNodes = createUncheckedNodes(readObjects, clock);
-  // A rebuild may be what repairs the API, so a failed reading must not stop it.
-  const wipeWarning: Storage["wipeWarning"] = async (signal) =>
-    kind === "auto" ? uncheckedWarning(readObjects, signal).catch(ignoreDeviceFailure) : undefined;
+  const unchecked = kind === "auto" ? createUncheckedStorage(readObjects, clock) : undefined;
+  // The Node may be deleted already, so its labels are not consulted.
+  const wipeWarning: Storage["wipeWarning"] = async (signal) => {
+    // A rebuild may be what repairs the API, so a failed reading must not stop it.
+    const found = await unchecked?.describe(true, signal).catch(ignoreDeviceFailure);
+    return found && `${found}. Make sure that every volume has a replica on another machine`;
+  };
   return {
     wipeWarning,
     async nodes(signal, filter) {
       const known = await readEach((name) => holders[name](readObjects, signal));
-      return new Map([...(kind === "auto" && !filter?.onlyKnown ? await uncheckedNodes(filter?.isFresh === true, signal) : []), ...known]);
+      return new Map([...(unchecked && !filter?.onlyKnown ? await unchecked.nodes(filter?.isFresh === true, signal) : []), ...known]);
     },
     async removalEffects(node, signal) {
       const effects = await readEach((name) => removals[name](readObjects, node, signal));
@@ -60,7 +63,7 @@ export function createStorage(options: {
     devices: async (of, node, signal) => (asked.includes(of) ? devices[of](readObjects, node, signal) : undefined),
     lostWithNode: async (node, pods, signal) =>
       pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,
-    async health(signal) {
+    async health(signal, { isFresh } = { isFresh: true }) {
       try {
         const results = await Promise.all(
           asked.map(async (name) => [name, await kinds[name as keyof typeof kinds](readObjects, clock, signal)] as const),
@@ -71,8 +74,8 @@ export function createStorage(options: {
         const unhealthy = there.filter(({ healthy }) => !healthy);
         if (unhealthy.length > 0) return { healthy: false, why: unhealthy.map(({ why }) => why).join("; ") };
         if (there.length > 0) return { healthy: true, why: there.map(({ why }) => why).join("; ") };
-        const unchecked = kind === "auto" ? await describeUnchecked(readObjects, signal) : undefined;
-        if (unchecked !== undefined) return { healthy: true, unchecked: true, why: unchecked };
+        const found = await unchecked?.describe(isFresh, signal);
+        if (found !== undefined) return { healthy: true, unchecked: true, why: found };
         return {
           healthy: true,
           none: true,

@@ -62,7 +62,8 @@ function* uniqueValues(
 ): Generator<UniqueValue> {
   const { name, uuid, serial, macs, node, address, talos } = machine;
   if (typeof name === "string") yield { key: `name ${name}`, value: name, what: "name", path: [...path, "name"] };
-  const nodeName = node ?? name;
+  // Lone Proxmox hosts often have the same name.
+  const nodeName = merged?.hypervisor ? name : (node ?? name);
   if (typeof nodeName === "string")
     yield { key: `node ${nodeName}`, value: nodeName, what: "Node", path: [...path, node === undefined ? "name" : "node"] };
   if (typeof uuid === "string" && !isPlaceholderUuid(uuid)) {

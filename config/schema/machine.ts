@@ -51,13 +51,13 @@ const macs = z.preprocess((input) => (typeof input === "string" ? macItems(input
 /** Machines are grouped by it, so an accent must be the same however it was saved: macOS writes it as a character of its own. */
 const placeName = (form: string) => text(form, anyWord, (given) => given.normalize());
 
-const role = choice(["worker", "control-plane"], { master: "Write control-plane" });
+const role = choice(["worker", "control-plane", "hypervisor"], { master: "Write control-plane" });
 
 /** How much Lightsout may do: only show, ask first, or act. */
 export const trust = choice(["observe", "ask", "auto"]);
 
 const kindOfMachine = {
-  role: role.optional().describe("The machine's role in the cluster; default worker."),
+  role: role.optional().describe("The machine's role in the cluster; default worker. A hypervisor is a Proxmox host, and no Node."),
   gpus: whole(0, 64).optional().describe("Number of GPUs that must be allocatable before the machine is back in service; default 0."),
   gpuFaults: gpuFaults.optional().describe("How GPU faults are handled. A single word is shorthand for `upTo`."),
   repair: choice(["report", ...repairLevels], { "cold-cycle": "Write power-cycle", off: "Write report", none: "Write report" })
@@ -68,7 +68,7 @@ const kindOfMachine = {
   coldUpgrade: flag.optional().describe("Reboot through the firmware instead of kexec during upgrades, as with --cold; default false."),
   recordConsole: flag.optional().describe("Keep the serial console open, and save its last lines after a crash; default false."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
-  alive: alive.optional().describe("Liveness check, used when there is no cluster: ping, a port such as tcp:22, or an HTTP URL."),
+  alive: alive.optional().describe("Liveness check, for a hypervisor or when there is no cluster: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("Minimum time that the machine stays off during a power cycle; default 10s."),
   cutRestarting: flag
     .optional()
@@ -146,9 +146,11 @@ export const writtenMachine = section({
     word(nodeName),
   )
     .optional()
-    .describe("Name of the Kubernetes Node, if it differs from the machine's name."),
+    .describe("Name of the Kubernetes Node, or a hypervisor's name in Proxmox, if it differs from the machine's name."),
   address: host.optional().describe("Host name or IP address of the machine's Talos API and kubelet."),
-  carriesLightsout: flag.default(false).describe("Marks the machine that Lightsout runs on. Lightsout does not power it off."),
+  carriesLightsout: flag
+    .optional()
+    .describe("Marks the machine that Lightsout runs on. Lightsout does not power it off. Required for a hypervisor; otherwise default false."),
 });
 
 export type WrittenMachine = z.output<typeof writtenMachine>;

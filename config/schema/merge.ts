@@ -10,6 +10,7 @@ import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeChecks } from "./checks.ts";
 import { listFirmware } from "./firmware.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
+import { checkHypervisor, forHypervisor, proxmoxPort } from "./hypervisor.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
 import type { ConfigFinding } from "./problem.ts";
@@ -23,6 +24,7 @@ export interface MachineConfig {
   readonly serial?: string;
   readonly macs: readonly string[];
   readonly role: Role;
+  readonly hypervisor?: { readonly node: string };
   readonly pool: string;
   readonly rack?: string;
   readonly domains: readonly string[];
@@ -78,6 +80,16 @@ const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
 
 /** Merges a machine with the values of its pool, then of `defaults`, then the built-in defaults. The most specific value wins. */
 export function mergeMachine(written: WrittenMachine, above: Inherited, report: (finding: ConfigFinding) => void): MachineConfig {
+  const role = written.role ?? above.pool?.role ?? above.defaults.role ?? "worker";
+  if (role !== "hypervisor") return mergeValues(written, role, above, report);
+  const defaults = { ...forHypervisor(above.defaults), alive: proxmoxPort };
+  const inherited = { defaults, pool: above.pool && forHypervisor(above.pool), trust: above.trust, patience: above.patience };
+  const merged = mergeValues(written, "worker", inherited, report);
+  checkHypervisor(written, merged, report);
+  return { ...merged, node: merged.name, hypervisor: { node: merged.node } };
+}
+
+function mergeValues(written: WrittenMachine, role: Role, above: Inherited, report: (finding: ConfigFinding) => void): MachineConfig {
   const { defaults, pool: shared } = above;
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
@@ -87,7 +99,6 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address, or a kind that needs none.
   const hasBmc = written.bmc !== undefined || inherited.address !== undefined || needsNoAddress(inherited.kind) || atMachine !== undefined;
   const bmc = hasBmc ? completeBmc({ ...atMachine, ...given }, written, report) : undefined;
-  const role = written.role ?? shared?.role ?? defaults.role ?? "worker";
   const talos = mergeTalos(
     { site: above.talos, shared: [defaults.talos, shared?.talos], own: written.talos },
     { role, hardware: [pool, bmc?.kind ?? "no BMC", `${gpus} GPUs`].join(", ") },
@@ -136,7 +147,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     trust: written.trust ?? shared?.trust ?? above.trust,
     disposable: written.disposable ?? shared?.disposable ?? false,
     pet: written.pet ?? shared?.pet ?? defaults.pet ?? false,
-    carriesLightsout: written.carriesLightsout,
+    carriesLightsout: written.carriesLightsout ?? false,
     foundOff: written.foundOff ?? shared?.foundOff ?? defaults.foundOff ?? "ask",
   };
 }

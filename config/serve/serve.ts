@@ -17,8 +17,7 @@ const closeFailedMs = 10_000;
 /** How long a start waits for a child process that neither answers nor ends. Recovery does not run meanwhile. */
 const minChildWaitMs = 10_000;
 
-/** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
-export async function serve(options: {
+interface ServeOptions {
   config: string;
   /** The id of a file that a person accepts although it lacks machines. */
   accept?: string | undefined;
@@ -28,7 +27,23 @@ export async function serve(options: {
   listen?: string | undefined;
   /** A person at a terminal sees a failed start or a crash, so nobody is notified. */
   isInteractive?: boolean;
-}): Promise<void> {
+}
+
+/** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
+export async function serve(options: ServeOptions): Promise<void> {
+  try {
+    await serveUntilStopped(options);
+  } finally {
+    // A supervisor restarts only a process that has ended, so no leftover connection or timer may keep this one alive. The caller has
+    // printed any error and set the exit code by then.
+    setTimeout(() => {
+      options.log.note("warn", `exiting with these resources still open: ${listed(process.getActiveResourcesInfo())}`);
+      process.exit();
+    }, 2000).unref();
+  }
+}
+
+async function serveUntilStopped(options: ServeOptions): Promise<void> {
   const { log, out, listen } = options;
   if (!existsSync(options.config)) {
     throw new LightsoutError("LO_CONFIG", `There is no configuration to serve: ${resolve(options.config)} does not exist`, {
@@ -72,11 +87,6 @@ export async function serve(options: {
   await stopFollowing();
   await serving.close();
   resolver.close();
-  // Everything is stored by now. A connection that opened during the stop, or a timer of a site's function, must not keep the process.
-  setTimeout(() => {
-    log.note("warn", `exiting with these resources still open: ${listed(process.getActiveResourcesInfo())}`);
-    process.exit();
-  }, 2000).unref();
 }
 
 const meanings: Readonly<Record<Trust, string>> = {

@@ -34,9 +34,7 @@ export async function startBmcEvents(config: Config, { listeners, operator, powe
     const { hint, stop } = createRereads(runtime.clock, readNow);
     started(stop);
     const app = { fetch: createReceiver({ runtime, power, destinations, hint }), guarded: true, endStreams: () => undefined };
-    const served = await listeners.serve("bmc-events", app, bmcEvents.listen, certificate).catch((error: Error) => {
-      throw new LightsoutError("LO_HTTP_PORT", error.message, { hint: "Check bmcEvents.listen" });
-    });
+    const served = await listeners.serve("bmcEvents.listen", app, bmcEvents.listen, certificate);
     started(served.close);
   }
   const isLeftAlone = async (machine: string) => {

@@ -50,7 +50,7 @@ export function createDeclared(options: {
         return (await Promise.all(rows)).flat();
       },
       notChecked() {
-        const left = config.machines.filter(({ name }) => !isComplete(name));
+        const left = config.machines.filter(({ hypervisor, name }) => !hypervisor && !isComplete(name));
         const byReason = Map.groupBy(left, ({ talos }) => {
           if (!talos) return "Talos is not declared";
           if (talos.follow) return "it has talos.follow, and no copy has been saved yet";

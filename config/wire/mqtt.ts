@@ -12,7 +12,7 @@ export function startMqtt(
 ): Stop {
   const { dashboard, operator, runtime } = parts;
   const { attention, clock, log, site } = runtime;
-  const chosen = operator.inventory().filter(({ pool }) => mqtt.pools?.includes(pool) ?? true);
+  const chosen = operator.inventory().filter(({ hypervisor, pool }) => !hypervisor && (mqtt.pools?.includes(pool) ?? true));
   return runController(
     runtime,
     mqttController({

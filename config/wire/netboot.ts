@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Listeners } from "#adapters/http/mod.ts";
-import type { Inventory } from "#adapters/inventory/port.ts";
+import { allMachines, type Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import {
   type BootDeclaration,
@@ -57,7 +57,8 @@ export function openNetboot(
   if (!netboot) return { port: noNetboot, listen: async () => undefined };
   const talos = new Map(config.machines.map((machine) => [machine.name, machine.talos]));
   const arms = createArms({ kv: store.kv, clock });
-  const unknown = createUnknownMachines({ kv: store.kv, clock, machines: inventory.machines, serialsOf });
+  const withHypervisors = allMachines(inventory);
+  const unknown = createUnknownMachines({ kv: store.kv, clock, machines: () => withHypervisors, serialsOf });
   const { dnsmasq, programs, source } = netboot;
   const leases = dnsmasq?.mode === "dhcp" ? dnsmasq.leaseFile : undefined;
   const assets = createAssets({
@@ -130,7 +131,7 @@ export function openNetboot(
       let server: BootServer | undefined = url === undefined ? undefined : serverAt(url, onRefused);
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });
       const served = await listeners.serve(
-        "boot",
+        "netboot.listen",
         // Machines have no API token. The boot server sends no secrets.
         {
           fetch: (request, env) => downloads.serve(request, env) ?? server?.fetch(request, env) ?? early(),

@@ -23,7 +23,7 @@ export async function serveNightwatch({ awakeFor, listen, tls, token }: Nightwat
   }
   const { createNightwatchApp } = await import("#adapters/http/nightwatch.ts");
   const app = createNightwatchApp(operator, { token: token.reveal(), awakeFor, clock: systemClock, log });
-  const served = await listeners.serve("nightwatch", app, listen, certificate?.pair);
+  const served = await listeners.serve("nightwatch.listen", app, listen, certificate?.pair);
   const renewal = certificate?.renewal((pair) => served.renew(pair));
   const stopFollowing = renewal && runController({ ...runtime, clock: systemClock }, { ...renewal, name: "nightwatch-certificate" });
   log.note("info", `the nightwatch API is at ${served.url}`);

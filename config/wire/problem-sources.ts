@@ -4,6 +4,7 @@ import { findPersisting } from "#adapters/triggers/persisting.ts";
 import type { ProblemSource } from "#events";
 import { findMissingCluster, findRefusedBoots } from "#functions/install/controllers/problems.ts";
 import { findUncordoned, rejectedChanges } from "#functions/monitoring/cordons/problems.ts";
+import { findMissingInstances } from "#functions/monitoring/host/instances.ts";
 import { functionProblems } from "#functions/monitoring/supervision/problems.ts";
 import { findFailedTaint } from "#functions/recovery/controllers/failed-taint.ts";
 import { findNewNodes } from "#functions/recovery/controllers/new-nodes.ts";
@@ -41,6 +42,7 @@ export function polledSources(config: Config, options: WatcherOptions): Record<s
     "ups-faults": () => findUpsFaults(runtime, ports.supplies),
     "cluster-unstable": async () => findUnstableApi(runtime),
     workers: () => differentMachines(runtime.store),
+    instances: () => findMissingInstances(runtime),
     "no-cluster": () => findMissingCluster(runtime, ports),
     "boot-refused": () => findRefusedBoots(runtime, ports),
     "alert-persists": () => findPersisting(runtime, ports.inventory),

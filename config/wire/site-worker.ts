@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
-import type { Inventory } from "#adapters/inventory/port.ts";
+import { allMachines, type Inventory } from "#adapters/inventory/port.ts";
 import { createNotify, type NoticeAudience } from "#adapters/notify/notices.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
@@ -29,6 +29,7 @@ import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { createEvictions } from "#functions/recovery/controllers/eviction/evictions.ts";
 import { createManualFences } from "#functions/recovery/controllers/manual-fences.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/controllers/patience.ts";
+import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
 import { createBaselines } from "#functions/repair/controllers/baseline/baselines.ts";
 import { createDiagnoses, explainOutage } from "#functions/repair/controllers/diagnosis/diagnoses.ts";
 import { createCapacity } from "#functions/scaling/planner/capacity.ts";
@@ -135,13 +136,15 @@ export function createSiteWorker(
   const inventory = withLearnedPatience(options.inventory, runtime, writtenTimes);
 
   const powers = withOutlets(withFlashRecords(world.power, store, now), { mains: world.mains, inventory, clock });
+  const drillRecords = createDrills(settings, clock);
+  const withHosts = withInheritedOff({ ...world, inventory, power: powers, drills: drillRecords }, runtime);
   const others = {
     ...world,
     inventory,
-    power: withAttestations({ powers, os: world.os, settings, clock, site, accept }),
+    power: withAttestations({ powers: withHosts, os: world.os, settings, clock, site, accept }),
     childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionFor(functions), now }),
     shed: createShed(store, now),
-    drills: createDrills(settings, clock),
+    drills: drillRecords,
     restrictions: createRestrictions({ store, inventory, now, clock }),
     history: createHistory(store, now, clock),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
@@ -184,7 +187,7 @@ export function createSiteWorker(
 
 /** The digest covers what decides whether a machine's power, Talos and GPUs are watched. */
 function knownMachines({ inventory, talos }: Pick<Ports, "inventory" | "talos">): KnownMachines {
-  const lines = inventory.machines().map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
+  const lines = allMachines(inventory).map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
   return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname(), pid: process.pid };
 }
 
@@ -200,7 +203,7 @@ const knownNames = (inventory: Inventory) => (definition: EventDefinition, data:
   // A site's own event may mean anything by `machines`.
   if (builtinEvents.includes(definition)) for (const each of fields.machines ?? []) inventory.machine(each);
   if (name === undefined || (scope !== "pool" && scope !== "rack")) return;
-  const known = [...new Set(inventory.machines().flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
+  const known = [...new Set(allMachines(inventory).flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
   if (known.includes(name)) return;
   const similar = nearest(name, known);
   throw new LightsoutError("LO_EVENT_INVALID", `${definition.type}: there is no ${scope} ${name}`, {

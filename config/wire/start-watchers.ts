@@ -45,6 +45,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     diagnoses: findSick({ runtime, ports }),
     isCovered,
     nodes: () => ports.cluster.seen()?.nodes,
+    areNodesStale: () => ports.cluster.seen()?.reachable === false,
     ownProblems: () => refusedConfiguration(refused()),
   });
   await start(attention);

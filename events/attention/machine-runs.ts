@@ -1,7 +1,10 @@
 // What the open runs do for a machine, and what they need from a person.
+
+import { hypervisorLost } from "../catalogue/power.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { lightsout } from "../problems/command.ts";
 import type { Advice } from "../problems/suggestion.ts";
+import { nameToConfirm } from "../runs/named-approval.ts";
 import type { RunSummary } from "../runs/runs.ts";
 import { isRecovery } from "../state/incidents.ts";
 import type { SiteRecords } from "./site.ts";
@@ -30,6 +33,7 @@ export function handlingRun(machine: string, site: SiteRecords): RunSummary | un
   const handling = runsOf(machine, site).filter((run) => {
     // With trust `observe` a recovery does nothing, unless it began before the trust was lowered.
     if (isRecovery(builtinTypeOf(run.event))) return run.switched !== undefined || !site.isObserved?.(machine);
+    if (builtinTypeOf(run.event) === hypervisorLost.type) return true;
     return run.status !== "asking" && run.status !== "parked" && hasAim(run, site);
   });
   return handling.find(isRestarting) ?? handling[0];
@@ -42,9 +46,10 @@ export function isStoppedMidway(run: RunSummary, site: SiteRecords): boolean {
 }
 
 /** The answers to an approval request. */
-export const adviceForQuestion = ({ run }: RunSummary): Advice => ({
-  commands: [lightsout("approve", run), lightsout("approve", run, "--refuse"), lightsout("show", run)],
-});
+export function adviceForQuestion({ key, run, step }: RunSummary): Advice {
+  const approve = nameToConfirm(step, key) ? lightsout("approve", run, "--confirm", key) : lightsout("approve", run);
+  return { commands: [approve, lightsout("approve", run, "--refuse"), lightsout("show", run)] };
+}
 
 /** How to continue a parked run. Only a person can tell which answer is true, unless the step is known to have had no effect. */
 export function adviceForParked({ hadNoEffect, key, run, step, title = step }: RunSummary): Advice {

@@ -9,6 +9,7 @@ import { dayMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
 import { adviceForMarks, byHand, lookAt, manualStep } from "./advice.ts";
 import { hasBmcAndOutlets } from "./devices.ts";
+import { downHosts, problemsOfHosts } from "./hosts.ts";
 import { leftOffByFunctions } from "./left-off.ts";
 import { lostMachines } from "./lost.ts";
 import { handlingRun, isStoppedMidway } from "./machine-runs.ts";
@@ -27,7 +28,9 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     return isDown(machine, site) && !handlingRun(machine, site) && !entry?.quarantine && !entry?.oldEtcd;
   };
   const stopped = new Set(site.runs.filter((run) => isStoppedMidway(run, site)).map(({ key }) => key));
+  const guests = downHosts(site);
   const problems = [
+    ...problemsOfHosts(site),
     ...quarantined(site),
     ...withOldEtcd(site),
     ...removedAsleep(site),
@@ -36,7 +39,10 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...onSinceBackup(site),
     ...lostMachines(site, unattended, stopped),
     // A removed machine may be unplugged.
-    ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
+    ...silentBmcs({
+      ...site,
+      offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed && !guests.has(machine)),
+    }),
     ...partlyCarriedOut(site),
     ...leftOffByFunctions(site),
     ...overdueFunctions(site),

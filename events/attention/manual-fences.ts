@@ -1,5 +1,6 @@
 import { type Problem, problemId } from "../problems/problem.ts";
 import { type ManualFence, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
+import { downHosts, isLeftStopped } from "./hosts.ts";
 import { runsOf } from "./machine-runs.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, type SiteRecords, severityOfDown } from "./site.ts";
@@ -20,7 +21,7 @@ export const isOperatorFencing = (machine: string, { incidents }: SiteRecords): 
 export function manualFences(site: SiteRecords, others: readonly Problem[]): Problem[] {
   const taken = new Set(others.map(problemId));
   return [...site.incidents.values()].flatMap(({ machine, manualFence: fence, openedAt }): Problem | [] => {
-    if (!fence || !isOperatorFencing(machine, site)) return [];
+    if (!fence || !isOperatorFencing(machine, site) || downHosts(site).has(machine)) return [];
     const { what, why } = manualFenceText(machine, fence);
     const severity = fence.stage === "unplug" ? "urgent" : severityOfDown([machine], site);
     const kind = kindByCause[fence.cause];
@@ -32,7 +33,7 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
       subject,
       severity,
       machines: [machine],
-      what,
+      what: isLeftStopped(machine, site) ? `${machine} is off, and its host is back. You may start it` : what,
       why: severity === "urgent" ? withUrgentDetail(why, machine, fence, site) : why,
       ...nextAction(machine, site),
       since: new Date(openedAt).toISOString(),

@@ -3,6 +3,7 @@ import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { commandText, lightsout } from "../problems/command.ts";
 import { type Advice, needsPerson } from "../problems/suggestion.ts";
 import { crashedStep } from "../runs/interruptions.ts";
+import { hypervisorApproval } from "../runs/named-approval.ts";
 import { runText } from "../runs/run-words.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { failedRevival } from "../state/ledger.ts";
@@ -10,6 +11,7 @@ import { confirmOffCommand, manualFenceOf, manualFenceText } from "../state/manu
 import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, manualStep } from "./advice.ts";
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
+import { adviceForGuest } from "./hosts.ts";
 import { adviceForParked, adviceForQuestion, handlingRun, isRestarting, isStoppedMidway, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
@@ -26,7 +28,7 @@ export function nextAction(machine: string, site: SiteRecords): Advice {
       .map((rule) => rule(machine, site))
       .find((advice) => advice !== undefined);
   // No diagnosis changes the advice for these states.
-  const overriding = first(duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
+  const overriding = first(adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
   if (overriding) return overriding;
 
   const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifOff, duringRun, ifLost);
@@ -60,7 +62,7 @@ const ifAskedToCheck: Rule = (machine, { incidents }) => {
 /** Other commands would wait behind such a run. Only a recovery's approval is offered, because another run's plan may wipe a disk. */
 const whileRunWaitsForPerson: Rule = (machine, site) => {
   for (const run of runsOf(machine, site)) {
-    if (run.status === "asking" && isRecovery(builtinTypeOf(run.event))) return adviceForQuestion(run);
+    if (run.status === "asking" && (isRecovery(builtinTypeOf(run.event)) || run.step === hypervisorApproval)) return adviceForQuestion(run);
     if (!isStoppedMidway(run, site)) continue;
     if (run.status === "parked" && run.step !== crashedStep) return adviceForParked(run);
     return { hands: `Answer ${runText(run, "of")}, which is waiting for you`, commands: [lightsout("show", run.run)] };
@@ -112,7 +114,9 @@ const ifDeviceFails: Rule = (machine, site) => {
   if (run && run.stalled === undefined && Math.abs(site.now - Date.parse(silent.since)) < bmcRestartMs) return undefined;
   const doctor = lightsout("doctor");
   const canRevive = hasBmcAndOutlets(machine, site) && !isRejected(silent) && !failedRevival(site.ledger.get(machine), power);
-  if (!canRevive) return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
+  // A revival cordons the Node first, so it would wait for the Kubernetes API, which may need this machine.
+  if (!canRevive || site.areNodesStale)
+    return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
   // Cutting the outlets would interrupt a boot.
   if (run?.switched && isRestarting(run)) return undefined;
   return { commands: [lightsout("revive", machine), lightsout("why", machine), doctor] };

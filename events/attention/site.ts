@@ -42,6 +42,8 @@ export interface SiteRecords {
   readonly power: Pick<ReadonlyMap<string, PowerSeen>, "get">;
   /** Whether its Node was last seen Ready; `undefined` if none was seen. */
   readonly isReady: (machine: string) => boolean | undefined;
+  /** The Kubernetes API does not answer, so a Node that was last seen Ready may be down. */
+  readonly areNodesStale?: boolean | undefined;
   /** Whether its kubelet reports that it is not ready. */
   readonly isSick?: (machine: string) => boolean;
   /** Whether its Talos has answered while it did not serve. */

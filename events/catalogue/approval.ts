@@ -26,6 +26,8 @@ export const approvalDecided = defineEvent("approval-decided", {
     digest: z.string(),
     approve: z.boolean(),
     note: z.string().optional(),
+    /** The name of the hypervisor, if the request needs it. */
+    confirm: z.string().optional(),
     /** Given without a prompt, so nobody may have read the question. An approval through the API is, unless it says `false`. */
     unprompted: z.boolean().optional(),
   }),

@@ -64,6 +64,7 @@ export {
   drillPassed,
   drillRequested,
   drillsRequested,
+  hypervisorLost,
   machineFoundOff,
   machineIdentified,
   machineRebootRequested,

@@ -100,6 +100,9 @@ export const reviveRequested = defineEvent("revive-requested", {
   key: (data) => data.machine,
 });
 
+/** A declared hypervisor and all its guests have been silent for its grace period. */
+export const hypervisorLost = defineEvent("hypervisor-lost", { schema: z.strictObject({ machine }), key: (data) => data.machine });
+
 /** A machine has passed its drill. */
 export const drillPassed = defineEvent("drill-passed", {
   schema: z.strictObject({ machine: z.string(), offMs: z.number(), bootMs: z.number(), gpus: z.number() }),

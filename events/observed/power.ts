@@ -20,6 +20,25 @@ export interface BmcIdentity {
   readonly configured?: string;
 }
 
+/** The hypervisor that carries a VM. */
+export interface VmHost {
+  /** Tells the host from all others of the site. Its name does not, because hosts outside a cluster are often all called `pve`. */
+  readonly id: string;
+  readonly name: string;
+  /** Only for a host that is in no cluster: the `bmc.address` at which it answers. */
+  readonly address?: string;
+}
+
+/** A host's name, with its address if other hosts may have the same name. */
+export const hostLabel = ({ address, name }: VmHost): string => (address === undefined ? name : `${name}@${address}`);
+
+export interface SeenHost extends VmHost {
+  /** When the VM was first seen there, ISO 8601. */
+  readonly since: string;
+  /** The host's name in the inventory, if it is declared. */
+  readonly machine?: string;
+}
+
 /** What any worker last saw of a machine through its BMC. Kept in the bucket `seen`, and written when it changes. */
 export interface PowerSeen {
   readonly machine: string;
@@ -37,6 +56,10 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC cannot be read: since when, and the current cause. */
   readonly silent?: PowerFailure & { readonly since: string };
+  /** The host on which a VM was last seen. The VM may have moved, so this never justifies a fence. */
+  readonly host?: SeenHost;
+  /** The last silence of a VM's host: the host's id, and when the VM could be read again (ISO 8601). */
+  readonly hostOutage?: { readonly id: string; readonly endedAt: string };
   /** Set from a false Off until the BMC has followed the machine through a power cycle, or has passed a drill. */
   readonly disproved?: Disproof;
   /** Set while the BMC reports its power state, but not its identity. `bmc` is then an older reading. */
@@ -47,6 +70,10 @@ export interface PowerSeen {
    */
   readonly bmc?: { readonly at: string; readonly from?: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
+
+/** The last host of a VM for which nothing answers. A host that answers with an error is running. */
+export const silentHostOf = (seen: PowerSeen | undefined): SeenHost | undefined =>
+  seen?.silent && !seen.silent.cause ? seen.host : undefined;
 
 /** What is known about a BMC that has reported Off while its machine ran. */
 export interface Disproof {

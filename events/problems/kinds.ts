@@ -50,6 +50,11 @@ const kinds = {
   node: outage,
   before: outage,
   storm: { ...outage, isOutage: true },
+  "host-down": {
+    ...ofMachine,
+    followsDecline: true,
+    explains: ["lost", "off", "down", "control-plane", "late-lease", "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread"],
+  },
   blackout: {
     covers: "down",
     isOutage: true,
@@ -57,12 +62,13 @@ const kinds = {
     // biome-ignore format: one line for each kind would fill a screen
     explains: [
       "lost", "off", "down", "before", "control-plane", "storm", "late-lease", "unprotected", "quorum", "capacity",
-      "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
+      "host-down", "bmc", "bmc-lost", "outlets", "outlets-lost", "baseline-unread", "gpus-unread",
       "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
     ],
   },
   "late-lease": { covers: "down", isOutage: true },
   down: { followsDecline: true, mayBeOutage: true },
+  hypervisor: { followsDecline: true },
   sick: { mayBeOutage: true },
 
   // Workloads of failed machines
@@ -77,7 +83,7 @@ const kinds = {
   accepted: {},
 
   // Runs that wait
-  question: { ...wait, inheritsUrgency: true, explains: ["blackout"] },
+  question: { ...wait, inheritsUrgency: true, explains: ["blackout", "host-down"] },
   parked: wait,
   held: wait,
   behind: { ...wait, followsDecline: true },
@@ -214,9 +220,11 @@ const kinds = {
   clock: { explains: ["cluster"] },
   dns: {},
   dependency: {},
+  "quorum-placement": {},
   certificate: {},
   configuration: {},
   workers: {},
+  instances: {},
   controller: {},
   notify: {},
   "sign-on": {},

@@ -51,11 +51,12 @@ export function latestPower(seen: PowerSeen | undefined, { entry, node, readAt, 
   if (node?.ready === "true" && node.readySince) switches.push({ to: "on", at: node.readySince });
   const last = switches.toSorted((one, other) => timeOf(one.at) - timeOf(other.at)).at(-1);
   if (!last || last.to === seen.state || timeOf(last.at) <= Math.max(timeOf(seen.since), timeOf(readAt))) return seen;
-  const { bmc, disproved, machine } = seen;
+  const { bmc, disproved, host, machine } = seen;
   return {
     machine,
     ...(disproved && { disproved }),
     ...(bmc && { bmc }),
+    ...(host && { host }),
     ...(last.to !== "unknown" && { state: last.to }),
     ...(last.to === "off" && bmc?.can.includes("prove-off") === false && { unproven: true }),
     raw: `${last.to} (not read again yet)`,

@@ -1,5 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../util/clock.ts";
+import type { Json } from "../util/json.ts";
+import { noteInstanceLoss, thisInstance } from "./instances.ts";
 import { createRecords } from "./records.ts";
 import type { EventStore } from "./store.ts";
 
@@ -45,14 +47,15 @@ export async function holdLease(
 ): Promise<Lease> {
   const about = machines && { machines: { ...machines } };
   const worker = times.newName?.() ?? randomUUID();
+  const valueAt = (beat: number): Json => ({ beat, instance: { ...thisInstance(store, clock, worker) }, ...about });
   const stop = new AbortController();
-  let revision = await store.kv.put("leases", worker, { beat: 0, ...about }, 0);
+  let revision = await store.kv.put("leases", worker, valueAt(0), 0);
   const renewing = (async () => {
     for (let beat = 1; !stop.signal.aborted; beat += 1) {
       await clock.sleep(times.heartbeatMs, stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       try {
-        const next = await store.kv.put("leases", worker, { beat, ...about }, revision ?? 0);
+        const next = await store.kv.put("leases", worker, valueAt(beat), revision ?? 0);
         if (next !== undefined) revision = next;
         else {
           const now = await store.kv.get("leases", worker);
@@ -95,6 +98,8 @@ export function createLeaseWatch(store: EventStore, clock: Clock, times: LeaseTi
       const at = watched ? before.at : clock.mono();
       seen.set(worker, { revision: now.revision, at, looked: clock.mono() });
       if (asked - at < times.ttlMs) return false;
+      // A full store is reported by its own check, and must not prevent the takeover of the dead worker's runs.
+      await noteInstanceLoss(store, clock, { worker, revision: now.revision }, times.ttlMs).catch(() => undefined);
       return store.kv.delete("leases", worker, now.revision);
     },
   };

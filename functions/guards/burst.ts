@@ -14,7 +14,7 @@ import {
   type Use,
 } from "#events";
 import { incidentOf, isAutomatic, isOrderedRecovery, mayStopWork } from "../shared/rules/acts.ts";
-import { cephBlocklistStep, coldStartWait, powerOnQuestion } from "../shared/rules/journals.ts";
+import { cephBlocklistStep, coldStartWait, hostWait, powerOnQuestion } from "../shared/rules/journals.ts";
 import { type Answer, allow, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
@@ -39,6 +39,8 @@ export function burstGuard(options: {
    * nor holds others back.
    */
   cannotBeCut: (machine: string) => boolean;
+  /** The VMs of a dead host are only fenced, so none of them has to show first that a power cycle helps. */
+  hasSilentHost?: (machine: string) => Promise<boolean>;
   reservations: Reservations;
   runs: Runs;
   store: EventStore;
@@ -72,8 +74,8 @@ export function burstGuard(options: {
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
     // Nor does a machine whose BMC has not taken the power-off.
     if (summary.stalled !== undefined && !summary.switched) return undefined;
-    // Nor does one that stays off until a cold start.
-    if (summary.status === "waiting" && summary.step === coldStartWait) return undefined;
+    // Nor does one that stays off until a cold start, or until its host is back.
+    if (summary.status === "waiting" && (summary.step === coldStartWait || summary.step === hostWait)) return undefined;
     if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is being recovered first (run ${run})`, behind: run };
@@ -128,6 +130,8 @@ export function burstGuard(options: {
         await reservations.reserve(begun, intent.run, clock.now(), () => true, intent.machine);
       }
       if (!begins(intent)) return allow("this action does not start a recovery");
+      const cuts = cutsPower(intent.verb) && intent.observed.is !== "done";
+      if (!cuts && (await options.hasSilentHost?.(intent.machine))) return allow("its host has failed, and this action cuts no power");
       const { answer, known } = await judge(intent);
       if (answer.says !== "allow") return answer;
       // If two recoveries begin at the same moment, only one may be the first.

@@ -5,6 +5,7 @@ import {
   type ActIntent,
   type ActVerb,
   DeviceError,
+  ifAnswered,
   isEventOf,
   LightsoutError,
   rebuildRequested,
@@ -73,7 +74,13 @@ async function passesSilence(
   // A wake asks the guards about `power-on` before it has turned the outlets on, so the BMC has no power yet.
   if (hasOutlets && verb === "power-on" && (await power.of(machine).state()).state === "off") return true;
   if (isShedding(intent) && verb === "os-shutdown") return true;
-  return besideBmc.includes(verb) || isNonDisruptive(intent) || (await attested(machine));
+  return besideBmc.includes(verb) || isNonDisruptive(intent) || (await attested(machine)) || (await isOffWithHost(machine, power));
+}
+
+/** A VM inherits Off only if it had the right identity when it was last read. */
+async function isOffWithHost(machine: string, power: Powers): Promise<boolean> {
+  const status = await ifAnswered(() => power.of(machine).placement && power.of(machine).state());
+  return status?.inheritedFrom !== undefined;
 }
 
 /**

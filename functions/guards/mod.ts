@@ -1,4 +1,5 @@
-import { type Clock, cached, createStorms, DeviceError, type GuardSources, powerRecord } from "#events";
+import { hypervisorsIn } from "#adapters/inventory/port.ts";
+import { type Clock, cached, createStorms, DeviceError, type GuardSources, powerRecord, silentHostOf } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { readBoots } from "../shared/fleet/boots.ts";
 import { drillLapsed } from "../shared/fleet/drills.ts";
@@ -9,7 +10,7 @@ import { withLateAsUnknown } from "../shared/rules/recovery/evidence.ts";
 import { attemptsFor, repairsSick } from "../shared/rules/repair.ts";
 import type { StormLimits } from "../shared/rules/storms.ts";
 import type { BuiltinGuard } from "../shared/rules/verdict.ts";
-import { cannotBeCut } from "../shared/rules/ways.ts";
+import { cannotBeCut, isVm } from "../shared/rules/ways.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { unlessBlackoutExplains, waitsForColdStart } from "./blackout.ts";
 import { budgetGuard } from "./budget.ts";
@@ -17,9 +18,12 @@ import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
 import { duringQuorumLoss } from "./during-quorum-loss.ts";
 import { fenceGuard } from "./fence.ts";
+import { fencedGuestsGuard } from "./fenced-guests.ts";
 import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
+import { hypervisorGuard } from "./hypervisor.ts";
+import { hypervisorTurnsGuard } from "./hypervisor-turns.ts";
 import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
 import { mainsGuard } from "./mains.ts";
@@ -27,6 +31,7 @@ import { maintenanceGuard } from "./maintenance.ts";
 import { duringManualFence } from "./manual-fence.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { againGuard } from "./one-cycle-per-loss.ts";
+import { outOfReachGuard } from "./out-of-reach.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
 import { quorumLossGuard } from "./quorum-loss.ts";
@@ -38,6 +43,7 @@ import { followLosses, repeatGuard } from "./suspect-workload.ts";
 import { trustGuard } from "./trust.ts";
 import { turnsGuard } from "./turns.ts";
 import { wattsGuard } from "./watts.ts";
+import { includedQuestions, withHypervisors } from "./with-hypervisors.ts";
 import { petGuard, selfProtectionGuard } from "./workloads.ts";
 
 /** After one guard's request to the cluster has timed out, the other guards get the same error for this long, without a request. */
@@ -90,8 +96,11 @@ export function createGuards(
   const { settings, incidents, reservations, clock } = runtime;
   const now = () => clock.now();
   const askCluster = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
+  const isHypervisor = (machine: string): boolean => ports.inventory.machine(machine).hypervisor !== undefined;
+  const hasHypervisors = hypervisorsIn(ports.inventory).length > 0;
   // If the cluster does not respond, each guard uses the last observed state, or makes the run wait.
-  const node = (machine: string) => failIfApiIsDown(machine, ports, runtime).then(() => askCluster(machine));
+  const node = async (machine: string) =>
+    isHypervisor(machine) ? undefined : await failIfApiIsDown(machine, ports, runtime).then(() => askCluster(machine));
   const incident = (machine: string) => incidents.of(machine);
   const identity = sharingIdentity(ports.power, clock);
   const undrilled = (machine: string) => drillLapsed(machine, settings, ports, identity);
@@ -101,11 +110,14 @@ export function createGuards(
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
     ledgerGuard((machine) => runtime.ledger.of(machine)),
+    // Before `trust`, so that an approval request begins with the warning that the machine may be running.
+    outOfReachGuard(ports, node),
     trustGuard({
       settings,
       inventory: ports.inventory,
       lapsed: options.drills ? undrilled : undefined,
     }),
+    ...(hasHypervisors ? [hypervisorGuard(ports, clock, (intent) => includedQuestions(guards, intent))] : []),
     selfProtectionGuard(ports.inventory),
     identityGuard({
       inventory: ports.inventory,
@@ -121,6 +133,7 @@ export function createGuards(
     // This guard comes after `lost`, because it reuses that guard's reading of the BMC.
     firmwareGuard(ports, runtime),
     fenceGuard(ports, runtime, node),
+    ...(hasHypervisors ? [fencedGuestsGuard(ports, runtime)] : []),
     maintenanceGuard(ports, options, node),
     againGuard({
       ledger: runtime.ledger,
@@ -153,7 +166,7 @@ export function createGuards(
     ...(repairsSick(ports) ? [sickStormGuard(ports, runtime)] : []),
     petGuard({
       inventory: ports.inventory,
-      pods: (machine) => ports.cluster.pods(machine),
+      pods: async (machine) => (isHypervisor(machine) ? [] : await ports.cluster.pods(machine)),
       lastPets: async (machine) => (await lastNodeRecord.get(runtime.store, machine))?.pets,
     }),
     repeatGuard({
@@ -168,6 +181,8 @@ export function createGuards(
     quorumLossGuard(ports, options),
     budgetGuard({ reservations, now, runs, specs: runtime.specs }),
     burstGuard({
+      hasSilentHost: async (machine) =>
+        isVm(ports.inventory.machine(machine)) && silentHostOf(await powerRecord.get(runtime.store, machine)) !== undefined,
       cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
       incident,
       reservations,
@@ -178,6 +193,7 @@ export function createGuards(
     }),
     // After `budget`, so that requests over budget are refused at once and do not queue.
     turnsGuard(ports, runtime),
+    ...(hasHypervisors ? [hypervisorTurnsGuard(ports, options)] : []),
     capacityGuard({ runtime, ports }),
     storageGuard({
       storage: ports.storage,
@@ -195,6 +211,7 @@ export function createGuards(
     // This guard can follow `quorum`, because it holds back only `power-on`, for which no run takes the control-plane slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ].map((guard) => duringManualFence(duringQuorumLoss(unlessBlackoutExplains(guard, sources), ports), ports, runtime));
-  if (ports.supplies.length === 0) return guards;
-  return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
+  const adapted = hasHypervisors ? guards.map((guard) => withHypervisors(guard, ports, options)) : guards;
+  if (ports.supplies.length === 0) return adapted;
+  return [...adapted.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }

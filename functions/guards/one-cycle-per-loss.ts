@@ -23,7 +23,7 @@ import {
 import { bootTimeout } from "../shared/probes/lost.ts";
 import { incidentOf, isOrderedRecovery, recovers } from "../shared/rules/acts.ts";
 import { bootIdIn } from "../shared/rules/journals.ts";
-import type { Attempt } from "../shared/rules/repair.ts";
+import { type Attempt, isOwnPowerCycle } from "../shared/rules/repair.ts";
 import { traitsOf } from "../shared/rules/traits.ts";
 import { allow, ask, type BuiltinGuard, wait } from "../shared/rules/verdict.ts";
 
@@ -91,7 +91,7 @@ export function againGuard(options: {
       const recoveries = (await options.runs.since(since, machine)).filter((other) => isRecovery(builtinTypeOf(other.event)));
       const during = open ? await runsDuring(open) : [];
       const others = [...during, ...recoveries].filter((other) => other.run !== run);
-      const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
+      const cuts = (await options.repairs?.(machine))?.filter(isOwnPowerCycle) ?? [];
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
       // No incident is opened while an upgrade or a configuration change claims the machine, so search the older runs too.
       const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);

@@ -37,7 +37,7 @@ export function storageGuard(options: {
 
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);
   // Cached, because a machine listing shows the storage's health for each machine.
-  const shown = cached(clock, () => storage.health());
+  const shown = cached(clock, () => storage.health(undefined, { isFresh: false }));
 
   /** The run's own drain may be why the storage is unhealthy, so count only other Nodes that have gone down since the run began. */
   const afterDrain = async ({ machine, run }: ActIntent, why: string): Promise<AnswerOrQuestion> => {
@@ -67,14 +67,14 @@ export function storageGuard(options: {
     async check(intent) {
       const exempt = await isExempt(intent);
       if (exempt !== undefined) return allow(exempt);
-      const health = await storage.health();
+      const health = await storage.health(undefined, { isFresh: intent.first });
       if (health.none || (health.unchecked && options.hasOwnLimit(intent.machine))) return allow(health.why);
       const holder = await slot.take(intent.run);
       if (holder !== undefined)
         return wait(`run ${holder} is taking another machine down, and storage tolerates only one at a time`, holder);
       if (!intent.first) return health.healthy ? allow(health.why) : afterDrain(intent, health.why);
       // Check again, because another run may have taken a machine down and ended since the first check.
-      const { healthy, why } = await storage.health();
+      const { healthy, why } = await storage.health(undefined, { isFresh: false });
       if (healthy) return allow(why);
       // A run that has to wait does not keep the slot.
       await slot.giveBack(intent.run);

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
+import { allMachines, isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { DrillRow, MachineFilter, MachineList, MachineRow, OperatorApi, Queued, Trusted } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import {
@@ -45,7 +45,7 @@ export interface MachineListOptions extends FleetSources {
 export async function listMachines(options: MachineListOptions, wanted: MachineFilter): Promise<MachineList> {
   const { after, limit = Number.POSITIVE_INFINITY, live = false, names, pool, rack } = wanted;
   const { inventory } = options.ports;
-  const among = machinesNamed(inventory, names);
+  const among = names ? machinesNamed(inventory, names) : allMachines(inventory);
   // The last machine of the page before may have moved to another pool or rack since, so it is looked up before the filter.
   const from = after === undefined ? 0 : among.indexOf(inventory.machine(after)) + 1;
   const found = among.slice(from).filter(isIn({ pool, rack }));
@@ -137,11 +137,11 @@ async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow>
   const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
   const row: { -readonly [Key in keyof MachineRow]: MachineRow[Key] } = {
     name,
-    role,
+    role: machine.hypervisor ? "hypervisor" : role,
     pool,
     node: nodeName,
     status,
-    ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
+    ready: facts.cluster !== "none" && nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
     bmc: part.bmc,
     powerState: status.power,
     power: (!isAsked && facts.power?.raw) || seen.power,

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { allMachines } from "#adapters/inventory/port.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
 import {
@@ -16,6 +17,7 @@ import {
   isObject,
   LightsoutError,
   machineIdentified,
+  nameToConfirm,
   onClock,
   planEvent,
   quorumLost,
@@ -30,6 +32,7 @@ import {
   validEvent,
   type Worker,
   waitsFor,
+  withinOr,
   withTitle,
 } from "#events";
 import { readReports } from "../gpus/probes/report.ts";
@@ -157,7 +160,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     },
     attention: () => runtime.attention.all(),
     held: async (machine) => heldByStore(ports.inventory.machine(machine), runtime),
-    inventory: () => ports.inventory.machines().map(({ name, pool, rack }) => ({ name, pool, ...(rack !== undefined && { rack }) })),
+    inventory: () =>
+      allMachines(ports.inventory).map(({ hypervisor, name, pool, rack }) => ({
+        name,
+        pool,
+        ...(rack !== undefined && { rack }),
+        ...(hypervisor && { hypervisor: true as const }),
+      })),
     machines: (wanted = {}) => listMachines({ ...sources, drills, guardsOver, pinOf, cache: rows, queued: rollouts.queued }, wanted),
     status: shareReadings(() => readSiteStatus({ ...sources, guardsOver, cache: recoveries, frozen, version })),
     outage: () => readLosses({ ...sources, limits }),
@@ -223,6 +232,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const open = (await seen<Partial<RunSummary>>("runs")).filter(({ run }) => run !== undefined);
     const attention = runtime.localProblems.addTo(await seen<AttentionEntry>("attention"));
     const waiting = (what: AttentionEntry["severity"]) => attention.filter(({ severity }) => severity === what).length;
+    const freeze = frozen().catch(() => undefined);
     return {
       ok: detail.ok,
       store: detail,
@@ -231,7 +241,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
         working: open.filter(({ status }) => status !== "parked").length,
         parked: open.filter(({ status }) => status === "parked").length,
       },
-      frozen: (await frozen().catch(() => undefined)) !== undefined,
+      // A probe must not wait for the retries of a store that is known to be down.
+      frozen: (await (detail.ok ? freeze : withinOr(runtime.clock, 500, freeze, undefined))) !== undefined,
       attention: { urgent: waiting("urgent"), normal: waiting("normal"), news: waiting("news") },
       upToDate: configs.refused() === undefined,
     };
@@ -251,6 +262,7 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
     ...(machines && { machines }),
     ...(title && { title }),
     ...(except !== undefined && { except }),
+    ...(nameToConfirm(step, key) && { confirm: key }),
     ...(asked.wipes !== false && { wipes: true as const }),
   };
 }

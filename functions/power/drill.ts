@@ -9,6 +9,7 @@ import { finishRestart, takingDown } from "../shared/steps/bring-back.ts";
 import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { cordonAndDrain, takeOutOfService } from "../shared/steps/drain.ts";
+import { startGuests } from "../shared/steps/guests.ts";
 import { stayOff } from "../shared/steps/power.ts";
 import { noteBefore, proveReturned } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
@@ -21,6 +22,7 @@ import { calibrate, withoutUnsentReboot } from "./steps/drill/calibrate.ts";
 import { contradictedOff } from "./steps/drill/contradicted-off.ts";
 import { proveOutlets, type Shown, switchOffForDrill } from "./steps/drill/drilled-outlets.ts";
 import { type Forced, forcedCycle, whyPodsStay, withForcedBoot } from "./steps/drill/forced-cycle.ts";
+import { contradictedLink, noteOnlineHosts } from "./steps/drill/host-link.ts";
 
 /**
  * After approval, drain and power-cycle a machine and measure how long that takes, to verify that it can be fenced and comes back. Its
@@ -48,6 +50,7 @@ export default defineRunbook(
     traits: {
       operation: "a drill",
       worksOn: "machine",
+      acceptsHypervisor: true,
       takesOverFrom: [],
       quietHours: "waits",
       mayRestartOneOfTwo: false,
@@ -74,17 +77,18 @@ export default defineRunbook(
     const failure = [shown, forced].find((result) => result instanceof TerminalError);
     if (!failure) await calibrate(machine, event.data.manualReboot === true, step, ports);
     await uncordonWhenBack(machine, {}, step, ports);
+    const passed = await startGuests(machine, "Passed", step, ports);
     if (failure) throw failure;
 
     const speed = await measureBmcSpeed(machine, step, ports);
     await recordPass(machine, { ...graceful, ...shown, ...speed }, forced === "proven", step, ports);
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
-    step.endsAs(undefined, describePass(speed.requestMs, untested));
+    step.endsAs(undefined, describePass(passed, speed.requestMs, untested));
   },
 );
 
-function describePass(requestMs: number | undefined, untested: string | null): string {
-  const sentences = ["Passed"];
+function describePass(passed: string, requestMs: number | undefined, untested: string | null): string {
+  const sentences = [passed];
   if (untested) sentences.push(`The forced power-off was not tested, because ${untested}`);
   if (requestMs !== undefined) sentences.push(`The BMC takes ${perRequest(requestMs)}`);
   return sentences.join(". ");
@@ -108,19 +112,21 @@ async function gracefulCycle(
   ports: Ports,
 ): Promise<{ readonly measured: Record<"offMs" | "bootMs" | "gpus", number>; readonly shown: Shown }> {
   const before = await noteBefore(machine, step, ports);
+  const hosts = await noteOnlineHosts(machine, step, ports);
   const asked = await step.read("note when it is asked to go off", () => ports.history.now());
   const cut = await switchOffForDrill(machine, step, ports);
   const off = await step.read("note when it was off", () => ports.history.now());
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
   const whileOff = await probeWhileOff(machine, step, ports);
+  const wrongHost = hosts && !(cut instanceof TerminalError) ? await contradictedLink(machine, hosts, step, ports) : undefined;
   const shown = outlets ? await proveOutlets(machine, outlets, cut, step, ports) : ((await contradictedOff(machine, step, ports)) ?? {});
   await switchOn(machine, step, ports);
   if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
   else await proveReturned(machine, step, ports, before.bootId, before.system);
   const back = await step.read("note when it was back", () => ports.history.now());
   const measured = { offMs: off - asked, bootMs: back - off, gpus: ports.inventory.machine(machine).gpus };
-  return { measured, shown };
+  return { measured, shown: wrongHost ?? shown };
 }
 
 /** What the drain and the graceful power cycle have found. */

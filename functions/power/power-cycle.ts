@@ -11,6 +11,7 @@ import { finishingRestart } from "../shared/steps/bring-back.ts";
 import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { takeOutOfService } from "../shared/steps/drain.ts";
+import { startGuests } from "../shared/steps/guests.ts";
 import { stayOff } from "../shared/steps/power.ts";
 import { onSince, orUpSince, type StartedSince, startedSince } from "../shared/steps/restarted.ts";
 import { type Before, noteSystem, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
@@ -41,6 +42,7 @@ export default defineRunbook(
     traits: {
       operation: "a power cycle",
       worksOn: "machine",
+      acceptsHypervisor: true,
       takesOverFrom: ["power-off", "remove", "wake", "sleep"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
@@ -162,7 +164,7 @@ async function powerOnAfterPause(machine: string, step: Step, ports: Ports): Pro
  * what that check has verified.
  */
 async function verifyAndUncordon(machine: string, boot: Boot, whileOff: WhileOff, step: Step, ports: Ports): Promise<string | undefined> {
-  if (ports.cluster.absent) return await proveAlive(machine, whileOff, step, ports);
+  if (ports.cluster.absent) return await startGuests(machine, await proveAlive(machine, whileOff, step, ports), step, ports);
   // Without a boot ID, the Kubernetes API may have been down when the request arrived.
   if (boot.before.bootId === null) await untilTheClusterAnswers(step, ports);
   await proveReturned(machine, step, ports, boot.before.bootId, boot.before.system);

@@ -6,6 +6,7 @@ import { probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
 import { uncordonWhenBack } from "../shared/steps/checks.ts";
+import { startGuests } from "../shared/steps/guests.ts";
 import { memberHealthy } from "../shared/steps/joined.ts";
 import { stayOffSince } from "../shared/steps/power.ts";
 import { noteBefore, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
@@ -26,7 +27,8 @@ export default defineRunbook(
     traits: {
       operation: "a power-on",
       worksOn: "machine",
-      takesOverFrom: ["power-off", "remove", "node-lost", "recover", "control-plane-lost", "wake", "sleep"],
+      acceptsHypervisor: true,
+      takesOverFrom: ["power-off", "remove", "node-lost", "recover", "control-plane-lost", "hypervisor-lost", "wake", "sleep"],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",
@@ -47,7 +49,11 @@ export default defineRunbook(
     await stayOffSince(machine, step, ports);
     const whileOff = await probeWhileOff(machine, step, ports);
     const result = await switchOn(machine, step, ports, isColdStart ? endingIfStillOff : undefined);
-    if (ports.cluster.absent) return await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
+    if (ports.cluster.absent) {
+      const proof = await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
+      // A cold start has its own order for a hypervisor's guests.
+      return isColdStart ? proof : await startGuests(machine, proof, step, ports);
+    }
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
     await uncordonWhenBack(machine, inAnyBoot(Object.keys(agents)), step, ports);

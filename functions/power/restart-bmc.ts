@@ -18,6 +18,7 @@ export default defineRunbook(
     traits: {
       operation: "a BMC restart",
       worksOn: "machine",
+      acceptsHypervisor: true,
       takesOverFrom: [],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,

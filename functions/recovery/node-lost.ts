@@ -1,4 +1,4 @@
-import { type Json, nodeLost, nodeReady, nodeRetired, RefusedError, type Step } from "#events";
+import { ifAnswered, type Json, nodeLost, nodeReady, nodeRetired, RefusedError, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { watchesOf } from "../shared/probes/watcher.ts";
@@ -12,6 +12,7 @@ import { type Before, noteBefore, proveReturned, returnToService, uncordon } fro
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { whyTalosIsUnchecked } from "../shared/steps/talos-health.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
@@ -170,9 +171,12 @@ const results: Readonly<Record<Fence["outcome"], string>> = {
 async function reportRecovery(machine: string, fence: Fence, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
   const wasStartedByOthers = fence.outcome === "started-by-others";
   const message = `${wasStartedByOthers ? "verified" : "brought back and verified"} by run ${step.self.run}`;
-  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
+  const unchecked = await step.run("report", async (signal) => {
+    await ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" });
+    return await ifAnswered(() => whyTalosIsUnchecked(machine, step, ports, signal), signal);
+  });
   if (fence.usedOutletsForDeadBmc) await untilBmcAnswers(machine, step, ports);
   await finishChecks();
   // The code `needless` keeps a machine that somebody else has started from counting as a recovery by Lightsout.
-  step.endsAs(wasStartedByOthers ? "needless" : undefined, results[fence.outcome]);
+  step.endsAs(wasStartedByOthers ? "needless" : undefined, [results[fence.outcome], unchecked].filter(Boolean).join(". "));
 }

@@ -44,6 +44,7 @@ export default defineRunbook(
     traits: {
       operation: "an outlet power cycle",
       worksOn: "machine",
+      acceptsHypervisor: true,
       takesOverFrom: [],
       quietHours: "ignores",
       mayRestartOneOfTwo: false,

@@ -21,6 +21,7 @@ const longAgoMs = 3_600_000;
 export function createFakeMachine(facts: Machine, around: Surroundings, how: "on" | "off" | "blank"): FakeMachine {
   const { timeline, etcd, configs } = around;
   const { name } = facts;
+  const hasTalos = !facts.hypervisor;
   const bmc = healthyBmc();
   const host = healthyHost();
   const firmware = createFakeFirmware();
@@ -74,7 +75,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && !boot.mistakes().badAddress && now >= upAt;
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
   const reports = (now: number) =>
-    serves(now) && !stuck && boot.allowsKubelet() && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
+    hasTalos && serves(now) && !stuck && boot.allowsKubelet() && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
   const isReady = (now: number) =>
     reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
   /** Records when the machine was last up, and in which boot, before something changes. */
@@ -115,7 +116,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     restart: (by) => change(() => launch(by)),
   };
   const startServices = (): void => {
-    node.exists = true;
+    node.exists = hasTalos;
     etcd.came();
     if (facts.role === "control-plane") limitJoin(machine, etcd, starting);
     starting.later(host.readyMs, () => {
@@ -182,7 +183,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       });
     return stuck;
   };
-  const node: NodeMarks = { exists: how !== "blank", deletions: 0, reported: true, systemUUID: undefined, ...unmarked() };
+  const node: NodeMarks = { exists: hasTalos && how !== "blank", deletions: 0, reported: true, systemUUID: undefined, ...unmarked() };
 
   const machine: FakeMachine = {
     name,
@@ -221,7 +222,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     answers() {
       advance();
-      if (!reaches()) return undefined;
+      if (!hasTalos || !reaches()) return undefined;
       // Once the machine has a configuration, it shows the cluster's certificate, even while Talos is still being installed.
       return system.stage === "installing" ? "running" : mode;
     },

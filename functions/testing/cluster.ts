@@ -16,7 +16,7 @@ import { fakeKubernetes, lineOf } from "./configs.ts";
 import { createFakeOwners } from "./evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isDetaching, isEvictedByTaint, staysAttached } from "./machine.ts";
-import { createFakeReplicas } from "./replicas.ts";
+import { createFakeReplicas, replicasOn } from "./replicas.ts";
 import { addressesOf, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
@@ -50,6 +50,16 @@ export function createFakeCluster(options: {
   const all = () => machines.filter((machine) => machine.node.exists).map(viewNow);
 
   const { updateEvicted, ...owners } = createFakeOwners(options, of, podView);
+  const podsOn = (name: string): PodView[] => {
+    const machine = of(name, "read pods");
+    machine.power();
+    updateEvicted();
+    return machine.pods.map((pod) => ({
+      ...podView(pod),
+      ...(isEvictedByTaint(machine, pod) && { deleting: true }),
+      ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
+    }));
+  };
   const watchers = new Set<(picture: Picture) => void>();
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
   /** Reads the state once for all watchers, and notifies them if it has changed. */
@@ -112,16 +122,8 @@ export function createFakeCluster(options: {
       return await drainFake(machine, request, { clock, api, signal, requireApi: () => of(name, "drain") });
     },
     previewDrain: async (name) => previewFakeDrain(withNode(name, "drain")),
-    async pods(name) {
-      const machine = of(name, "read pods");
-      machine.power();
-      updateEvicted();
-      return machine.pods.map((pod) => ({
-        ...podView(pod),
-        ...(isEvictedByTaint(machine, pod) && { deleting: true }),
-        ...(pod.daemonSet && !pod.notReady && (machine.isReady() ? { ready: true } : { wasReady: true })),
-      }));
-    },
+    pods: async (name) => podsOn(name),
+    podsAndReplicas: async (name) => ({ pods: podsOn(name), replicas: replicasOn(of(name, "read pods")) }),
     ...owners,
     ...createFakeReplicas(options, of),
     async replicas(workloads, _, only) {

@@ -172,10 +172,11 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const systems = new Map(machines.map((machine) => [machine.name, talosAt(machine)]));
   const inventory: Inventory = {
     site,
-    machines: () => machines.map((machine) => machine.facts),
+    machines: () => machines.map(({ facts }) => facts).filter(({ hypervisor }) => !hypervisor),
+    hypervisors: () => all.filter(({ hypervisor }) => hypervisor),
     machine: (name) => find(name).facts,
     has: (name) => machines.some((machine) => machine.name === name),
-    byNode: (node) => machines.find((machine) => machine.facts.node === node)?.facts,
+    byNode: (node) => machines.find(({ facts }) => facts.node === node && !facts.hypervisor)?.facts,
     patience: () => patience,
   };
   const os: Os = {

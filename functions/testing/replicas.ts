@@ -22,6 +22,8 @@ function replicaOf(pod: FakePod, machine?: FakeMachine): Replica {
   };
 }
 
+export const replicasOn = (machine: FakeMachine): Replica[] => machine.pods.filter(isReplica).map((pod) => replicaOf(pod, machine));
+
 /** The fake scheduler gives a replacement the name of the old pod. A pending pod with another name therefore counts as older than any loss. */
 const pendingReplicaOf = (pod: FakePod): Replica => ({ ...replicaOf(pod), createdAt: 0, error: "Unschedulable: no Node fits" });
 
@@ -30,13 +32,11 @@ export function createFakeReplicas(
   { machines, pendingPods }: { readonly machines: readonly FakeMachine[]; pendingPods(): readonly FakePod[] },
   of: (machine: string, operation: string) => FakeMachine,
 ): Pick<Cluster, "replicaStates" | "claimedVolumes"> {
-  const replicasOn = (machine: FakeMachine): Replica[] => machine.pods.filter(isReplica).map((pod) => replicaOf(pod, machine));
   return {
-    async replicaStates(scope) {
-      if ("machine" in scope) return replicasOn(of(scope.machine, "read pods"));
+    async replicaStates(namespace) {
       of(machines[0]?.name ?? "", "read pods");
       const all = [...machines.flatMap(replicasOn), ...pendingPods().map(pendingReplicaOf)];
-      return all.filter(({ workload }) => workload.startsWith(`${scope.namespace}/`));
+      return all.filter(({ workload }) => workload.startsWith(`${namespace}/`));
     },
     async claimedVolumes(): Promise<ClaimedVolume[]> {
       of(machines[0]?.name ?? "", "read attachments");

@@ -18,6 +18,7 @@ import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
 import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import { createOutlets } from "#adapters/power/mains/outlets.ts";
 import { get as snmpGet } from "#adapters/power/mains/snmp.ts";
+import { createAddresses } from "#adapters/power/proxmox/addresses.ts";
 import { createNodes } from "#adapters/power/proxmox/nodes.ts";
 import { createProxmoxPower } from "#adapters/power/proxmox/power.ts";
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";
@@ -100,7 +101,10 @@ const adapters: Adapter[] = [
   {
     name: "Proxmox",
     wire: https,
-    open: (port, clock) => ofPower(createProxmoxPower({ ...device(port, clock), vmid: 100, nodes: createNodes(clock) })),
+    open(port, clock) {
+      const addresses = createAddresses(device(port, clock), "127.0.0.1", { machines: new Map(), devices: new Map() });
+      return ofPower(createProxmoxPower({ ...device(port, clock), vmid: 100, addresses, nodes: createNodes(clock) }));
+    },
   },
   {
     name: "IPMI",

@@ -112,7 +112,7 @@ describe("a certificate in files", () => {
   test("comes from the newest configuration, or from the previous one if the newest cannot be used", async () => {
     const listeners = createListeners();
     const [first, second] = [issue(1), issue(2)];
-    const serve = (pair?: KeyPair) => listeners.serve("api", createApp(createFakeOperator(), { tokens }), "127.0.0.1:0", pair);
+    const serve = (pair?: KeyPair) => listeners.serve("http.listen", createApp(createFakeOperator(), { tokens }), "127.0.0.1:0", pair);
     const old = await serve(first);
     onTestFinished(() => old.close());
     const next = await serve(second);
@@ -129,7 +129,7 @@ describe("a certificate in files", () => {
     const { clock, log, notes, opened } = open(files());
     const certificate = await opened;
     const app = createApp(createFakeOperator(), { tokens });
-    const server = await createListeners().serve("api", app, "127.0.0.1:0", certificate?.pair);
+    const server = await createListeners().serve("http.listen", app, "127.0.0.1:0", certificate?.pair);
     onTestFinished(() => server.close());
     const stop = runController(
       { clock, log },

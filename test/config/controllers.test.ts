@@ -24,6 +24,7 @@ async function startAll() {
   const machines = [
     { name: "a", gpus: 1, repair: "restart", recordConsole: true } as const,
     { name: "cp", role: "control-plane", pool: "control" } as const,
+    { name: "pve1", hypervisor: { node: "pve1" }, alive: "tcp://192.0.2.1:8006" },
   ];
   const rig = await startRig({ machines, supplies: [supply], policy: { scale: scaleOf({ min: 1 }) } });
   rig.world.api.watchMs = 10_000;
@@ -76,7 +77,7 @@ test("the entries of a controller that is switched off end, and those of an unkn
   for (const source of [...controllerSources, "unknown"]) {
     await attention.sync(source, [{ id: `old/${source}`, severity: "news", what: "An old problem", machines: [], commands: [] }]);
   }
-  expect(await attention.all()).toHaveLength(20);
+  expect(await attention.all()).toHaveLength(controllerSources.length + 1);
   onTestFinished(await startControllers(rig, { watchesCluster: false, adapt: only(["attention"]) }));
   await rig.clock.sleep(minutes);
   expect(await attention.all()).toMatchObject([{ id: "old/unknown" }]);

@@ -7,7 +7,7 @@ import { withExports } from "#test/releases/types.ts";
 import { code, table } from "./markdown.ts";
 import { root } from "./pages.ts";
 
-/** The exports that function authors need, by section. Every other export is listed as advanced. */
+/** The exports that function authors need, by section. */
 const calls = {
   declarations: ["defineFunction", "defineMachineEvent", "defineSchedule", "defineCommand", "defineEvent"],
   acts: ["takeOutOfService", "cordon", "gracefulOff", "forceOff", "stayOff", "powerOn", "proveReturned", "uncordon"],
@@ -45,11 +45,6 @@ export function functionApi(): Record<string, string> {
       );
     const ports = membersOf("Ports").filter(({ name }) => commonPorts.includes(name));
     const events = Object.entries(lightsout).flatMap(([name, value]) => (builtinEvents.includes(value) ? name : []));
-    const documented = [...Object.values(calls).flat(), ...options, ...testingTypes, ...events, "FunctionStep", "Ports", "z"];
-    const advanced = Map.groupBy(
-      exports.filter(({ name }) => !documented.includes(name)),
-      ({ entry }) => entry,
-    );
     const list = (names: readonly string[]) => names.map(code).join(", ");
     const otherPorts = portNames.filter((name) => !commonPorts.includes(name));
     const portRows = ports.map((port) => portRow(checker, port));
@@ -62,7 +57,6 @@ export function functionApi(): Record<string, string> {
       "api-steps": describe(membersOf("FunctionStep"), "step."),
       "api-ports": `${table(["port", "members"], portRows)}\n\nAdvanced ports: ${list(otherPorts)}.`,
       "api-events": list(events),
-      "api-advanced": [...advanced].map(([entry, some]) => `From ${code(entry)}: ${list(some.map(({ name }) => name))}.`).join("\n\n"),
     };
   });
 }

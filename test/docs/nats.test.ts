@@ -10,10 +10,10 @@ import { parseConfig } from "#config/load.ts";
 import { startServing } from "#config/serve/live-reload.ts";
 import { startConfiguredNats } from "#test/peers/nats-server.ts";
 import { peer } from "#test/peers/peer.ts";
+import { codeBlocks, shellBlocks } from "./pages.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const page = readFileSync(join(root, "docs/how-to/nats.md"), "utf8");
-const first = (language: string) => new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, "m").exec(page)?.[1] ?? "";
+const page = "docs/how-to/nats.md";
 
 test("the commands on the page on NATS start three workers on one server", async (context) => {
   const program = peer("nats-server");
@@ -21,7 +21,7 @@ test("the commands on the page on NATS start three workers on one server", async
   const folder = mkdtempSync(join(tmpdir(), "lightsout-nats-page-"));
   context.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   writeFileSync(join(folder, "lightsout"), `#!/bin/sh\nexec "${process.execPath}" "${root}config/main.ts" "$@"\n`, { mode: 0o700 });
-  execFileSync("sh", ["-euc", first("sh")], {
+  execFileSync("sh", ["-euc", shellBlocks(page, "1. Set up the server")[0]], {
     cwd: folder,
     env: { PATH: `${folder}${delimiter}${process.env.PATH}`, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
   });
@@ -29,8 +29,8 @@ test("the commands on the page on NATS start three workers on one server", async
   const written = readFileSync(join(folder, "nats-server.conf"), "utf8");
   const server = await startConfiguredNats(program, (data) => written.replace("/var/lib/nats", data));
   context.onTestFinished(() => server.close());
-  const yaml = first("yaml").replace("10.0.10.5:4222", server.url);
-  const config = parseConfig(`${yaml}\nhttp: { listen: "127.0.0.1:0" }\n`, { file: "docs/how-to/nats.md", folder, env: {} });
+  const yaml = codeBlocks(page, "2. Start the instances", "yaml")[0].replace("10.0.10.5:4222", server.url);
+  const config = parseConfig(`${yaml}\nhttp: { listen: "127.0.0.1:0" }\n`, { file: page, folder, env: {} });
   const notes: string[] = [];
   const log = { fact: () => undefined, note: (_: string, message: string) => void notes.push(message) };
   for (let started = 0; started < 3; started += 1) {

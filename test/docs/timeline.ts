@@ -13,68 +13,66 @@ export interface Lane {
 }
 
 export interface Timeline {
+  /** The title and the note each get one line of about 38 characters. */
   readonly title: string;
   readonly note: string;
   readonly lengthMs: number;
   readonly lanes: readonly Lane[];
 }
 
-const width = 830;
-const left = 172;
-const right = 796;
-const rowHeight = 19;
+// A phone shows about 340 pixels of a README, and shrinks a wider picture together with its text.
+const width = 380;
+const left = 16;
+const right = width - left;
+const rowHeight = 21;
 const barHeight = 26;
+/** From the top of a lane to the bottom of its bar. */
+const headHeight = 36 + barHeight;
 
 // The picture has its own background, because a page's theme may differ from the colour scheme that the browser reports.
-const style = `text { font: 14px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1f2328 }
-.card { fill: #fff; stroke: #d1d9e0 } line { stroke: #818b98 } .quiet { fill: #59636e; font-size: 13px }
-.strong { font-weight: 600 } .title { font-size: 17px } .down { fill: #cf222e } .up { fill: #1a7f37 }
+const style = `text { font: 15px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1f2328 }
+.card { fill: #fff; stroke: #d1d9e0 } .quiet { fill: #59636e; font-size: 14px }
+.strong { font-weight: 600 } .title { font-size: 16px } .down { fill: #cf222e } .up { fill: #1a7f37 }
 @media (prefers-color-scheme: dark) { text { fill: #f0f6fc } .card { fill: #0d1117; stroke: #3d444d } .quiet { fill: #9198a1 } }
-.bar { fill: #fff }`;
+.bar { fill: #fff } .end { text-anchor: end }`;
 
 const escaped = (words: string): string => words.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 const text = (x: number, y: number, kind: string, words: string): string =>
   `<text x="${x}" y="${y}" class="${kind}">${escaped(words)}</text>`;
-const tick = (x: number, from: number, to: number): string => `<line x1="${x}" y1="${from}" x2="${x}" y2="${to}"/>`;
 
 function minutesAndSeconds(ms: number): string {
   const seconds = Math.round(ms / 1000);
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }
 
-/** Each milestone has its own row above the bar, so that labels cannot overlap however close their times are. */
-function drawLane({ milestones, name, podRanMs }: Lane, top: number, xOf: (ms: number) => number): string[] {
-  const barTop = top + milestones.length * rowHeight + 4;
+/** The bar shows the pod's state to scale. The milestones are a list below it, so that long labels fit at any time. */
+function drawLane({ milestones, name, podRanMs }: Lane, top: number, lengthMs: number): string[] {
+  const barBottom = top + headHeight;
   const bar = (from: number, to: number, kind: string, words: string): string[] => [
-    `<rect x="${from}" y="${barTop}" width="${to - from}" height="${barHeight}" class="${kind}"/>`,
-    text(from + 8, barTop + 18, "bar strong", words),
+    `<rect x="${from}" y="${barBottom - barHeight}" width="${to - from}" height="${barHeight}" class="${kind}"/>`,
+    text(from + 6, barBottom - 8, "bar", words),
   ];
-  const labels = milestones
-    .toSorted((a, b) => a.atMs - b.atMs)
-    .flatMap(({ atMs, label }, row) => [
-      tick(xOf(atMs), top + row * rowHeight + 2, barTop),
-      text(xOf(atMs) + 6, top + row * rowHeight + 14, "label", `${minutesAndSeconds(atMs)} ${label}`),
-    ]);
+  const ranAt = Math.round(left + ((right - left) * (podRanMs ?? lengthMs)) / lengthMs);
   const bars =
     podRanMs === null
       ? bar(left, right, "down", "pod down until someone acts")
-      : [...bar(left, xOf(podRanMs), "down", "pod down"), ...bar(xOf(podRanMs), right, "up", "pod running")];
-  return [text(20, barTop + 18, "strong", name), ...labels, ...bars];
+      : [...bar(left, ranAt, "down", "down"), ...bar(ranAt, right, "up", "pod running")];
+  const labels = milestones
+    .toSorted((a, b) => a.atMs - b.atMs)
+    .map(({ atMs, label }, row) => text(left, barBottom + (row + 1) * rowHeight, "label", `${minutesAndSeconds(atMs)} ${label}`));
+  const scale = text(right, top + 29, "quiet end", `first ${lengthMs / 60_000} minutes`);
+  return [text(left, top + 29, "strong", name), scale, ...bars, ...labels];
 }
 
-/** Draws the lanes on one time axis, as an SVG file. */
+/** Draws the lanes on one time scale, as an SVG file. */
 export function drawTimeline({ lanes, lengthMs, note, title }: Timeline): string {
-  const xOf = (ms: number): number => Math.round(left + ((right - left) * ms) / lengthMs);
-  const shapes = [text(20, 30, "title strong", title), text(20, 50, "quiet", note)];
+  const shapes = [text(left, 28, "title strong", title), text(left, 48, "quiet", note)];
   let top = 48;
   for (const lane of lanes) {
-    shapes.push(...drawLane(lane, top + 18, xOf));
-    top += 18 + lane.milestones.length * rowHeight + 4 + barHeight;
+    shapes.push(...drawLane(lane, top, lengthMs));
+    top += headHeight + lane.milestones.length * rowHeight + 4;
   }
-  for (let ms = 0; ms <= lengthMs; ms += 60_000)
-    shapes.push(tick(xOf(ms), top, top + 6), text(xOf(ms) - 13, top + 21, "quiet", minutesAndSeconds(ms)));
-  shapes.push(text(20, top + 21, "quiet", "minutes"));
-  const height = top + 36;
+  const height = top + 12;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img">`,
     `<title>${escaped(title)}</title>`,

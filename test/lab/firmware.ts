@@ -47,6 +47,7 @@ export function createFirmware(options: {
       get: fetched(signal),
       isKernel: (bytes) => reads("kernel", bytes) !== undefined,
       say,
+      sleep: (ms) => host.work(ms, signal),
     });
     if (end.is === "leave") {
       say(`iPXE leaves: ${end.how}`);

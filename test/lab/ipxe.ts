@@ -11,6 +11,8 @@ export interface IpxeOptions {
   /** Whether the bytes are a kernel that can be started. */
   readonly isKernel: (bytes: Buffer) => boolean;
   readonly say: (line: string) => void;
+  /** Default: no time passes. */
+  readonly sleep?: (ms: number) => Promise<void>;
 }
 
 /** More than any of our scripts needs. This ends a script that loops. */
@@ -21,7 +23,8 @@ const maxLines = 1000;
  * (ipxe: src/core/exec.c, src/image/script.c).
  */
 export async function runIpxe(url: string, options: IpxeOptions): Promise<IpxeEnd> {
-  const { get, isKernel, say, settings } = options;
+  const { get, isKernel, say, sleep } = options;
+  const settings = { ...options.settings };
   let kernel: { readonly bytes: Buffer; readonly args: readonly string[] } | undefined;
   let initrd: Buffer | undefined;
   let end: IpxeEnd | undefined;
@@ -48,6 +51,18 @@ export async function runIpxe(url: string, options: IpxeOptions): Promise<IpxeEn
       return true;
     },
     dhcp: () => true,
+    set: ([name = "", value = ""]) => {
+      settings[name.replace(/:.*/, "")] = value;
+      return true;
+    },
+    inc: ([name = ""]) => {
+      settings[name] = String(Number(settings[name] ?? 0) + 1);
+      return true;
+    },
+    async sleep([seconds]) {
+      await sleep?.(1000 * Number(seconds));
+      return true;
+    },
     imgfree: () => {
       [kernel, initrd] = [undefined, undefined];
       return true;

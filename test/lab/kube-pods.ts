@@ -1,11 +1,11 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { field } from "#adapters/cluster/kubernetes/json.ts";
 import type { Clock } from "#events";
 import { kubeTime } from "./kube-node.ts";
 import type { KubeNodes } from "./kube-nodes.ts";
-import { OUT_OF_SERVICE, type SimAttachment, type SimNode, type SimPod, type Toleration, tolerates } from "./kube-objects.ts";
+import { OUT_OF_SERVICE, type SimNode, type SimPod, type Toleration, tolerates } from "./kube-objects.ts";
 import { pending, schedulePods } from "./kube-scheduler.ts";
 import type { KubeStore } from "./kube-store.ts";
+import { createKubeVolumes } from "./kube-volumes.ts";
 
 export interface PodSpec {
   readonly name: string;
@@ -55,6 +55,7 @@ const ORPHAN_MS = 40_000;
 /** @param gcMs from the out-of-service taint until PodGC acts */
 export function createKubePods(options: { store: KubeStore; clock: Clock; nodes: KubeNodes; gcMs: number }): KubePods {
   const { store, clock, nodes, gcMs } = options;
+  const volumes = createKubeVolumes(options);
   const unevictable = new Set<string>();
   const sticky = new Set<string>();
   const unmountMs = new Map<string, number>();
@@ -75,6 +76,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       return;
     }
     store.remove("pods", pod.metadata.name, pod.metadata.namespace);
+    volumes.release(pod);
     since.delete(`stop ${pod.metadata.uid}`);
     const owner = pod.metadata.ownerReferences?.[0]?.kind;
     if (owner === "StatefulSet" || owner === "DaemonSet") missing.set(keyOf(pod), pod);
@@ -115,7 +117,12 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
   };
   const live = (pod: SimPod) => {
     const node = pod.spec.nodeName;
-    if (!node || !nodes.kubeletUp(node)) return;
+    if (!node) return;
+    // The node controller changes only the condition Ready, and the kubelet restores it when it returns.
+    const isReady = nodes.ready(node);
+    if (holds(pod, "ContainersReady") && holds(pod, "Ready") !== isReady && store.get("nodes", node))
+      store.put("pods", withCondition(pod, "Ready", isReady, clock));
+    if (!nodes.kubeletUp(node)) return;
     if (pod.metadata.deletionTimestamp) {
       // A kubelet reports the end of the containers first, and deletes the pod only after it has unmounted the volumes.
       const endedMs = sticky.has(keyOf(pod)) ? -1 : age(`stop ${pod.metadata.uid}`) - STOP_MS;
@@ -123,12 +130,11 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       if (!["Succeeded", "Failed"].includes(pod.status.phase)) store.put("pods", { ...pod, status: { phase: "Succeeded" } } as SimPod);
       else if (endedMs >= (unmountMs.get(keyOf(pod)) ?? UNMOUNT_MS)) remove(pod);
     } else if (pod.status.phase === "Pending" && age(`start ${pod.metadata.uid}`) >= START_MS) {
-      store.put("pods", { ...pod, status: { phase: "Running" } } as SimPod);
+      store.put("pods", started(pod, clock));
     }
   };
-  const collect = (node: SimNode) => {
+  const collect = (node: SimNode, here: readonly SimPod[]) => {
     const name = node.metadata.name;
-    const here = pods().filter((pod) => pod.spec.nodeName === name);
     if (nodes.ready(name)) since.delete(`lost ${name}`);
     else if (age(`lost ${name}`) >= EVICT_MS) {
       for (const pod of here) if (["ReplicaSet", "StatefulSet"].includes(pod.metadata.ownerReferences?.[0]?.kind ?? "")) terminate(pod);
@@ -143,16 +149,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       const marked = terminate(pod);
       if (isCollected) remove(marked);
     }
-    if (doomed.length > 0) return;
-    for (const { metadata, spec } of store.list("volumeattachments") as SimAttachment[]) {
-      if (spec.nodeName === name && !here.some((pod) => mounts(pod, spec.source.persistentVolumeName)))
-        store.remove("volumeattachments", metadata.name);
-    }
-  };
-  const mounts = (pod: SimPod, volume = ""): boolean => {
-    const claim = field(store.get("persistentvolumes", volume), "spec", "claimRef");
-    if (!claim || field(claim, "namespace") !== pod.metadata.namespace) return false;
-    return (pod.spec.volumes ?? []).some((one) => field(one, "persistentVolumeClaim", "claimName") === field(claim, "name"));
+    if (doomed.length === 0) volumes.force(name);
   };
   const deletedAt = new Map<string, number>();
   store.onChange(({ object: { metadata }, resource, type }) => {
@@ -164,7 +161,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
 
   return {
     add(spec) {
-      const pod = store.put("pods", podObject(spec)) as SimPod;
+      const pod = store.put("pods", podObject(spec, clock)) as SimPod;
       if (spec.unevictable) unevictable.add(keyOf(pod));
       if (spec.sticky) sticky.add(keyOf(pod));
       if (spec.unmountMs !== undefined) unmountMs.set(keyOf(pod), spec.unmountMs);
@@ -178,12 +175,29 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
     terminate,
     isUnevictable: (pod) => unevictable.has(keyOf(pod)),
     tick() {
-      for (const node of store.list("nodes") as SimNode[]) collect(node);
+      const byNode = Map.groupBy(pods(), ({ spec }) => spec.nodeName);
+      for (const node of store.list("nodes") as SimNode[]) collect(node, byNode.get(node.metadata.name) ?? []);
       for (const pod of pods().filter(isOrphan)) remove(terminate(pod));
       for (const pod of pods()) live(pod);
+      volumes.tick();
       schedule();
     },
   };
+}
+
+const holds = ({ status }: SimPod, type: string): boolean => status.conditions?.find((one) => one.type === type)?.status === "True";
+
+function withCondition(pod: SimPod, type: string, isTrue: boolean, clock: Clock): SimPod {
+  const others = pod.status.conditions?.filter((one) => one.type !== type) ?? [];
+  const condition = { type, status: isTrue ? "True" : "False", reason: "", lastTransitionTime: kubeTime(clock) };
+  return { ...pod, status: { ...pod.status, conditions: [...others, condition] } };
+}
+
+/** The pod of a DaemonSet reports no readiness, because a baseline would also need the start times of its containers. */
+function started(pod: SimPod, clock: Clock): SimPod {
+  const running = { ...pod, status: { phase: "Running" } };
+  if (pod.metadata.ownerReferences?.[0]?.kind === "DaemonSet") return running;
+  return withCondition(withCondition(running, "ContainersReady", true, clock), "Ready", true, clock);
 }
 
 function isOut(node: SimNode | undefined): boolean {
@@ -192,11 +206,12 @@ function isOut(node: SimNode | undefined): boolean {
 
 const apiVersions: Readonly<Record<string, string>> = { Job: "batch/v1", InstanceManager: "longhorn.io/v1beta2" };
 
-function podObject(spec: PodSpec): SimPod {
+function podObject(spec: PodSpec, clock: Clock): SimPod {
   const { name, owner = "ReplicaSet", phase = "Running" } = spec;
   const managed = owner !== "none" && owner !== "mirror";
   const annotations = { ...(owner === "mirror" ? { "kubernetes.io/config.mirror": "static" } : {}), ...spec.annotations };
-  return {
+  const ownerName = owner === "StatefulSet" ? name.replace(/-\d+$/, "") : name;
+  const pod: SimPod = {
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
@@ -207,7 +222,9 @@ function podObject(spec: PodSpec): SimPod {
       ...(spec.finalizers && { finalizers: spec.finalizers }),
       ...(managed
         ? {
-            ownerReferences: [{ apiVersion: apiVersions[owner] ?? "apps/v1", kind: owner, name, uid: randomUUID(), controller: true }],
+            ownerReferences: [
+              { apiVersion: apiVersions[owner] ?? "apps/v1", kind: owner, name: ownerName, uid: randomUUID(), controller: true },
+            ],
           }
         : {}),
     },
@@ -221,6 +238,7 @@ function podObject(spec: PodSpec): SimPod {
     },
     status: { phase: spec.node ? phase : "Pending" },
   };
+  return pod.status.phase === "Running" ? started(pod, clock) : pod;
 }
 
 /** The API takes an extended resource, such as a GPU, only with a limit of the same amount. */

@@ -76,6 +76,7 @@ interface RackOptions {
   /** How much faster than real time its time runs. What goes over HTTP takes real time. */
   readonly scale: number;
   readonly seed?: number;
+  readonly authority?: TalosAuthority;
   /** From a Node's last lease renewal to Ready=Unknown. Default: 40 s. */
   readonly lostAfterMs?: number;
   /** A clock of that scale. The default waits for this process, so no other process may depend on its time. */
@@ -88,7 +89,7 @@ export const createRack = (options: RackOptions): Promise<Rack> => startParts((p
 async function assembleRack(options: RackOptions, parts: Parts): Promise<Rack> {
   const { machines = servers, scale, seed = 1, clock = steadyClock(scale) } = options;
   const password = randomBytes(8).toString("hex");
-  const authority = createTalosAuthority();
+  const authority = options.authority ?? createTalosAuthority();
   const etcd = createLabEtcd();
   const assets = parts.add(await createImageFactory());
   let bootUrl: string | undefined;

@@ -3,8 +3,8 @@ import { type Failure, type Method, playOutage } from "./outage.ts";
 import { login, minutes } from "./rig.ts";
 import { defineTable } from "./table.ts";
 
-/** Unlike a cord that the operator has pulled, this cannot be ended early. */
-const noPower: Failure = { begin: ({ setSupply }) => setSupply(false), end: ({ setSupply }) => setSupply(true) };
+/** Unlike a cord that the operator has pulled, this cannot be ended early. The cord and the supply of a VM are those of its host. */
+const noPower: Failure = { hitsHost: true, begin: ({ setSupply }) => setSupply(false), end: ({ setSupply }) => setSupply(true) };
 
 export const failures = {
   hang: { begin: ({ box }) => box.hang(), needsOnlyCut: true },
@@ -31,6 +31,7 @@ export const methods = {
   plug: { targetKeys: { bmc: undefined, mains: [{ kind: "shelly", address: "192.0.2.200" }] } },
   WoL: { targetKeys: { bmc: { kind: "wol", address: "192.0.2.255" } } },
   none: { targetKeys: { bmc: undefined } },
+  "Proxmox VM": { proxmox: { hosts: { pve1: ["w-01"], pve2: ["cp-01"], pve3: [] }, onboot: true } },
 } satisfies Record<string, Method>;
 
 export const workerFailures = defineTable<Failure, Method>({

@@ -9,6 +9,7 @@ export type SuggestedCommand = Extract<Suggestion, { is: "command" }>;
 
 /** What the operator can see and touch. */
 export interface Workplace extends Pick<Scene, "clock" | "store" | "world"> {
+  /** For a VM whose host is silent, this is the host's hardware. */
   hardwareOf(machine: string): Hardware;
   /** Is called for each piece of manual work that changes a machine. */
   onWork(machine: string, work: string): void;

@@ -36,7 +36,7 @@ export function wireUp(box: FakeMachine): Hardware {
     setLink(isUp) {
       box.isolate(!isUp);
       // AMT and Wake-on-LAN use the host's network port.
-      box.bmc.silent = !isUp && box.facts.bmc?.kind !== "redfish";
+      box.bmc.silent = !isUp && !["redfish", "proxmox"].includes(box.facts.bmc?.kind);
     },
     isPluggedIn: () => chain.cord,
     hasFailedBoot,

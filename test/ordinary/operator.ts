@@ -19,7 +19,10 @@ export interface OperatorLog {
 const approvalOf = ({ buttons }: Message) => buttons.find(({ does }) => does === "approve" || does === "cold-start");
 
 /** Follows each piece of advice once. */
-export function startOperator({ box, clock, lightsout, note, phones, type, world }: OrdinaryRig, hardware: Hardware): OperatorLog {
+export function startOperator(
+  { box, clock, hypervisors, lightsout, note, phones, type, world }: OrdinaryRig,
+  failed: readonly Hardware[],
+): OperatorLog {
   const log: OperatorLog = { actions: [], answers: [], refusals: [] };
   const record = (action: string, answer?: string) => {
     log.actions.push(action);
@@ -31,7 +34,8 @@ export function startOperator({ box, clock, lightsout, note, phones, type, world
     world,
     store: lightsout.worker.runtime.store,
     hardwareOf(machine) {
-      if (machine !== box.name) throw new Error(`The advice asks for manual work on ${machine}, but only ${box.name} has failed`);
+      const hardware = failed.find((one) => one.box.name === (hypervisors.silentHostOf(machine) ?? machine));
+      if (!hardware) throw new Error(`The advice asks for manual work on ${machine}, which has not failed`);
       return hardware;
     },
     onWork: (machine, work) => record(`${work} ${machine}`),

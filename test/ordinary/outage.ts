@@ -10,6 +10,8 @@ export interface Failure {
   /** How long the failure lasts, whatever anyone does. */
   readonly forMs?: number;
   end?(hardware: Hardware): void;
+  /** If the machine is a VM, its host fails. */
+  readonly hitsHost?: true;
   /** The machine never serves again. */
   readonly isPermanent?: true;
   /** A power cycle is the cure, so no operator is needed if Lightsout can cut the power. */
@@ -23,6 +25,8 @@ export type Method = Setup & { readonly conditions?: Conditions };
 interface Outage extends OperatorLog {
   /** Since when both pods run. */
   podsAt: number;
+  /** Since when the Deployment's pod runs. */
+  statelessAt: number;
   /** When the Node was first Ready again. */
   readyAt: number;
   /** Since when the machine serves, with nothing urgent on the phone. */
@@ -41,8 +45,10 @@ const limits = { podsMs: 20 * minutes, returnMs: 10 * minutes, falseCalmMs: minu
 const marginMs = 5 * minutes;
 
 async function watch(rig: OrdinaryRig, failure: Failure): Promise<Outage> {
-  const { box, clock, elapsed, phones } = rig;
-  const hardware = wireUp(box);
+  const { box, clock, elapsed, hypervisors, phones } = rig;
+  const vm = failure.hitsHost && hypervisors.vm(box.name);
+  const hardware = wireUp(vm ? hypervisors.host(vm.node) : box);
+  const guests = hypervisors.guestsOf(hardware.box.name).map(({ host }) => wireUp(host.box));
   const pods = startPods(rig);
   await clock.sleep(marginMs);
 
@@ -50,21 +56,34 @@ async function watch(rig: OrdinaryRig, failure: Failure): Promise<Outage> {
   const olderMessages = phones.all.length;
   failure.begin(hardware);
   if (failure.forMs) void clock.sleep(failure.forMs).then(() => failure.end?.(hardware));
-  const log = startOperator(rig, hardware);
+  const log = startOperator(rig, [hardware, ...guests]);
   await clock.sleep(tickMs);
   const olderCuts = box.did.off;
 
-  const outage: Outage = { podsAt: never, readyAt: never, backAt: never, copies: 0, falseCalmMs: 0, cuts: 0, hasOpenAlarm: false, ...log };
+  const outage: Outage = {
+    podsAt: never,
+    statelessAt: never,
+    readyAt: never,
+    backAt: never,
+    copies: 0,
+    falseCalmMs: 0,
+    cuts: 0,
+    hasOpenAlarm: false,
+    ...log,
+  };
   const since = (before: number, isTrue: boolean) => (isTrue ? Math.min(before, elapsed()) : never);
   const giveUpAt = Math.max(50 * minutes, (failure.forMs ?? 0) + 20 * minutes);
   while (elapsed() < Math.min(outage.backAt + marginMs, giveUpAt)) {
     await clock.sleep(tickMs);
     pods.reconcile();
     const messages = phones.of(onCall).slice(olderMessages);
-    const alarms = messages.filter(({ machines, severity }) => severity !== "news" && machines.includes(box.name));
+    const alarms = messages.filter(
+      ({ machines, severity }) => severity !== "news" && machines.some((name) => name === box.name || name === hardware.box.name),
+    );
     const isUrgent = messages.some(({ over, severity }) => severity === "urgent" && !over);
     const isStillDown = !box.up() && !pods.bothRun() && box.uptimeMs() > elapsed();
     outage.podsAt = since(outage.podsAt, pods.bothRun());
+    outage.statelessAt = since(outage.statelessAt, pods.statelessRuns());
     outage.backAt = since(outage.backAt, serves(box) && !isUrgent);
     outage.copies = Math.max(outage.copies, pods.copies());
     outage.cuts = box.did.off - olderCuts;

@@ -9,6 +9,7 @@ const database = { name: "db-0", owner: "StatefulSet/db", hasClaims: true, volum
 export interface Pods {
   /** Lets the controllers, the scheduler and the kubelets work once. */
   reconcile(): void;
+  statelessRuns(): boolean;
   bothRun(): boolean;
   /** How many containers of the database run. */
   copies(): number;
@@ -51,5 +52,6 @@ export function startPods({ box, clock, world }: OrdinaryRig): Pods {
     attachVolume();
   };
   reconcile();
-  return { reconcile, bothRun: () => hostOf(web) !== undefined && copies.has(hostOf(database)), copies: () => copies.size };
+  const statelessRuns = (): boolean => hostOf(web) !== undefined;
+  return { reconcile, statelessRuns, bothRun: () => statelessRuns() && copies.has(hostOf(database)), copies: () => copies.size };
 }

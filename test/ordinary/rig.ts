@@ -4,8 +4,11 @@ import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
 import { machinesOf } from "#config/wire/machines.ts";
 import { createMemoryStore, readJournal } from "#events";
+import type { Ports } from "#functions/shared/define/define.ts";
 import { hardwareOf } from "#functions/shared/fleet/drills.ts";
+import { outletIds } from "#functions/shared/probes/mains.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeMachine, type FakeWorld } from "#functions/testing/mod.ts";
+import { createHypervisors, type Hypervisors, hostKeys, type Layout, vmBmc } from "#test/functions/hypervisors/mod.ts";
 import { createSlowDevices, type SlowDevices } from "#test/functions/slow-devices.ts";
 import { createPhones, type OnPhone, type Phones } from "#test/simulate/phones.ts";
 import { type Process, paces, startProcess } from "#test/simulate/process.ts";
@@ -26,12 +29,16 @@ export interface Setup {
   readonly machines?: readonly string[];
   /** The machine under test. Default `w-01`. */
   readonly target?: string;
-  /** Default: two minutes. */
+  /** Default: two minutes. A VM always needs 30 s. */
   readonly bootMs?: number;
   /** The target's keys in lightsout.yaml. Default: a Redfish BMC. */
   readonly targetKeys?: object;
   /** Further keys at the top of lightsout.yaml. */
   readonly siteKeys?: object;
+  /** The machines that are VMs, and their hosts. */
+  readonly proxmox?: Layout;
+  /** The hosts that are in lightsout.yaml, with the keys that differ from those of a host with a Redfish BMC. */
+  readonly declaredHosts?: Readonly<Record<string, object>>;
   /** False for BMCs that show no sign of a restart. */
   readonly hasResetTime?: false;
   readonly story?: Story;
@@ -43,6 +50,7 @@ export interface OrdinaryRig {
   readonly world: FakeWorld;
   readonly clock: FakeClock;
   readonly devices: SlowDevices;
+  readonly hypervisors: Hypervisors;
   readonly phones: Phones;
   readonly lightsout: Process;
   /** Starts the stopwatch and the story. */
@@ -56,7 +64,20 @@ export interface OrdinaryRig {
 export const serves = ({ isReady, node }: FakeMachine): boolean =>
   isReady() && node.exists && !node.unschedulable && node.taintedAt === undefined;
 
-function configOf({ machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"], siteKeys, targetKeys }: Setup, target: string): Config {
+const bareMetal: Layout = { hosts: {} };
+
+function configOf(setup: Setup, target: string): Config {
+  const { machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"], declaredHosts = {}, proxmox = bareMetal, siteKeys, targetKeys } = setup;
+  const hosts = Object.entries(declaredHosts).map(([name, keys]) => ({ ...hostKeys(proxmox, name), ...keys }));
+  const nodes = machines.map((name, index) => ({
+    name,
+    uuid: `4c4c4544-0033-4a10-8051-c7c04f5a32${index + 10}`,
+    macs: [`52:54:00:00:00:${index + 10}`],
+    address: `192.0.2.${index + 10}`,
+    bmc: vmBmc(proxmox, name) ?? { kind: "redfish", address: `192.0.2.${index + 110}`, ...login },
+    ...(name.startsWith("cp") ? { role: "control-plane", pool: "control" } : { pool: "general" }),
+    ...(name === target && targetKeys),
+  }));
   const written = {
     site: "test",
     trust: "auto",
@@ -64,15 +85,7 @@ function configOf({ machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"], site
     storage: "none",
     serving: "approve",
     people: { [onCall]: { role: "admin", ntfy: fromEnv("NTFY") } },
-    machines: machines.map((name, index) => ({
-      name,
-      uuid: `4c4c4544-0033-4a10-8051-c7c04f5a32${index + 10}`,
-      macs: [`52:54:00:00:00:${index + 10}`],
-      address: `192.0.2.${index + 10}`,
-      bmc: { kind: "redfish", address: `192.0.2.${index + 110}`, ...login },
-      ...(name.startsWith("cp") ? { role: "control-plane", pool: "control" } : { pool: "general" }),
-      ...(name === target && targetKeys),
-    })),
+    machines: [...nodes, ...hosts],
     ...siteKeys,
   };
   const env = { BMC_PASSWORD: "a-password", NTFY: "https://ntfy.invalid/lightsout-0123456789abcdef0123456789abcdef" };
@@ -83,8 +96,8 @@ function worldOf(config: Config, clock: FakeClock, { bootMs = 2 * minutes, hasRe
   const machines = machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc }));
   const world = createFakeWorld(clock, { machines, etcd: true });
   Object.assign(world.api, { watchMs: pace.lookMs.nodes, datesUnknownNodes: true });
-  for (const { bmc, host } of world.machines()) {
-    host.bootMs = bootMs;
+  for (const { bmc, facts, host } of world.machines()) {
+    host.bootMs = facts.bmc?.kind === "proxmox" ? 30_000 : bootMs;
     if (hasResetTime !== false) Object.assign(bmc, { reportsResets: true, bootSignal: { kind: "reset-time" } });
   }
   return world;
@@ -102,6 +115,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const clock = time.clock();
   const world = worldOf(config, clock, setup);
   const devices = createSlowDevices({ hasResetTime });
+  const hypervisors = createHypervisors(world, clock, setup.proxmox ?? bareMetal);
   let beganAt = Number.POSITIVE_INFINITY;
   const elapsed = () => clock.mono() - beganAt;
   const note: Story = (line) => {
@@ -115,7 +129,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
     time,
     pace,
     store: createMemoryStore({ clock }),
-    ports: devices.portsOf(world, clock),
+    ports: hypervisors.portsOf(devices.portsOf(world, clock), clock),
     chats: [phones.chat],
     wallOffsetMs: 0,
     sabotage: {},
@@ -133,7 +147,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const begin = () => {
     beganAt = clock.mono();
   };
-  return { box: world.machine(target), world, clock, devices, phones, lightsout, begin, elapsed, note, type };
+  return { box: world.machine(target), world, clock, devices, hypervisors, phones, lightsout, begin, elapsed, note, type };
 }
 
 const runsOf = ({ lightsout }: OrdinaryRig) => Array.fromAsync(lightsout.worker.runs.newest());
@@ -173,10 +187,13 @@ export async function runToEnd(rig: OrdinaryRig, functionId: string, cause: stri
 
 /** The target passes a real drill. The others only get the record of one, which is cheaper. */
 async function drill(rig: OrdinaryRig): Promise<void> {
-  const { box, clock, lightsout, world } = rig;
-  for (const { host, name } of world.machines().filter((other) => other !== box)) {
+  const { box, clock, hypervisors, lightsout, world } = rig;
+  const ports: Ports = hypervisors.portsOf(world.ports, clock);
+  for (const { facts, host, name } of world.machines().filter((other) => other !== box)) {
     const record = { run: "before", offMs: 5000, bootMs: host.bootMs + 10_000, gpus: 0, at: new Date(clock.now()).toISOString() };
-    await lightsout.worker.runtime.settings.setDrill(name, { ...record, hardware: await hardwareOf(name, world.ports) });
+    const hardware = facts.bmc ? await hardwareOf(name, ports) : {};
+    const mains = facts.mains && { outlets: await outletIds(name, ports), startsWithMains: true as const };
+    await lightsout.worker.runtime.settings.setDrill(name, { ...record, hardware, ...mains });
   }
   await clock.sleep(minutes);
   const end = box.facts.bmc || box.facts.mains ? await runToEnd(rig, "drill", `drill ${box.name}`) : "ok";
@@ -200,6 +217,8 @@ export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => 
     return await play(rig);
   } finally {
     rig?.lightsout.kill();
+    // An open read of the real driver has a real timer, which would keep this process alive.
+    if (setup.proxmox) await rig?.clock.sleep(5 * minutes);
     rig?.clock.kill();
     Math.random = random;
   }

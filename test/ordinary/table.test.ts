@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { expectedFailures } from "./expected-failures.ts";
+import { publishedIds } from "./published.ts";
 import { toMarkdown } from "./table.ts";
 import { tables } from "./tables.ts";
 
-test("every expected failure names a cell", () => {
+test("every expected failure, and every result in the manual, names a cell", () => {
   const ids = new Set(tables.flatMap(({ cells }) => cells.map(({ id }) => id)));
-  expect(Object.keys(expectedFailures).filter((id) => !ids.has(id))).toEqual([]);
+  expect([...Object.keys(expectedFailures), ...publishedIds].filter((id) => !ids.has(id))).toEqual([]);
 });
 
 test("a table shows a failing cell in bold, and leaves a cell empty that was not played", () => {

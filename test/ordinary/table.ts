@@ -7,6 +7,9 @@ export interface Outcome {
   /** The rules that were broken. A cell passes if there are none. */
   readonly broken: readonly string[];
   readonly details: string;
+  /** After a failure: the milliseconds until the pods ran again, and what the operator did. */
+  readonly podsAt?: number;
+  readonly actions?: readonly string[];
 }
 
 export interface Cell {

@@ -1,6 +1,16 @@
 import { controlPlaneFailures, workerFailures } from "./failures.ts";
 import { lossGoals, speedGoals, supplyGoals } from "./goals.ts";
+import { hostFailures, hostGoals } from "./hypervisors.ts";
 import { jobs } from "./jobs.ts";
 import type { Table } from "./table.ts";
 
-export const tables: readonly Table[] = [workerFailures, controlPlaneFailures, jobs, speedGoals, lossGoals, supplyGoals];
+export const tables: readonly Table[] = [
+  workerFailures,
+  controlPlaneFailures,
+  hostFailures,
+  jobs,
+  speedGoals,
+  lossGoals,
+  supplyGoals,
+  hostGoals,
+];

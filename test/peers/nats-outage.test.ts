@@ -1,6 +1,6 @@
 // @module-tag peer
 
-import { jetstream } from "@nats-io/jetstream";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createNatsStore } from "#adapters/nats/mod.ts";
@@ -136,4 +136,12 @@ describe.skipIf(!program)("a worker", () => {
     await eventually(() => expect(seen).toContain("long is done"));
     expect(seen.toSorted()).toEqual(["long", "long is done", "of the dead"]);
   });
+});
+
+test.skipIf(!program)("a store is not healthy if JetStream answers with an error", async () => {
+  const { server, store } = await serverAndStore();
+  const nc = await connect({ servers: server.url });
+  onTestFinished(() => nc.close());
+  await (await jetstreamManager(nc)).streams.delete("LIGHTSOUT_lab_EVENTS");
+  await expect.poll(() => store.health()).toEqual({ ok: false, detail: expect.stringContaining("JetStream error 10059") });
 });

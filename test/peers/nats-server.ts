@@ -22,9 +22,9 @@ export interface NatsServer {
   close(): Promise<void>;
 }
 
-/** Starts three servers that are one cluster: each stream and bucket may live on all of them. */
-export async function startNatsCluster(program: string): Promise<NatsServer[]> {
-  const routes = await Promise.all([freePort(), freePort(), freePort()]);
+/** Starts servers that are one cluster: each stream and bucket may live on all of them. */
+export async function startNatsCluster(program: string, size = 3): Promise<NatsServer[]> {
+  const routes = await Promise.all(Array.from({ length: size }, () => freePort()));
   const known = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
   return Promise.all(
     routes.map((port, index) =>

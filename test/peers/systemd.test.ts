@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { box, site as labSite } from "#test/config/commands/init/cluster/site.ts";
-import { read, shellBlocks } from "#test/docs/pages.ts";
+import { codeBlocks, shellBlocks } from "#test/docs/pages.ts";
 import { canBoot, inBootedHost } from "./booted-host.ts";
 import { peer } from "./peer.ts";
 
@@ -166,7 +166,7 @@ echo 'machines: { desk-01: { macs: ["3c:ec:ef:00:00:02"], bmc: { kind: none } } 
 export NODE_COMPILE_CACHE=/tmp/compiled
 ${transcript.slice(0, -1).join("\n")}
 cat >> /etc/lightsout/lightsout.yaml <<'END'
-${/^```yaml\n(.*?)^```/ms.exec(read(page))?.[1]}END
+${codeBlocks(page, "1. Start the boot server", "yaml")[0]}END
 ${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}
 ${commands.map(recorded).join("\n")}
 ss --udp --listening --numeric > /out/ports

@@ -60,14 +60,16 @@ export function createListJudge(): (shown: Shown, site: Site) => string | undefi
 
 const waitsForPeople = ({ status }: RunSummary) => status === "asking" || status === "parked";
 
-function missing({ attention, ledger, runs }: Shown, { observed, world }: Site): string[] {
+function missing({ attention, ledger, runs }: Shown, { hypervisors, observed, world }: Site): string[] {
   const named = new Set(attention.flatMap(({ kind, machines }) => (kind === "hardware" ? [] : machines)));
   const asking = runs.filter((run) => waitsForPeople(run) && !attention.some((entry) => entry.run === run.run));
   const left = [...ledger.values()].filter(({ machine, quarantine }) => quarantine && !named.has(machine));
+  // A VM that HA wants to start never reads Off, so only its Node shows that it is down.
+  const isUnseen = (name: string) => observed.except("api-down", !world.api.reachable && hypervisors?.vm(name)?.ha === "started");
   const off = world.machines().filter(({ bmc, facts, name, power }) => {
     const known =
       ledger.get(name)?.want === "off" || observed.attested.has(name) || runs.some((run) => run.key === name && run.status !== "finished");
-    return facts.bmc && power() === "off" && !bmc.silent && !known && !named.has(name);
+    return facts.bmc && power() === "off" && !bmc.silent && !known && !named.has(name) && !isUnseen(name);
   });
   return [
     ...asking.map(({ function: name, key, status }) => `${name} of ${key} is ${status}, and the list does not say so`),
@@ -82,10 +84,11 @@ const mayBeOff = ({ bmc, outlets, power }: FakeMachine) =>
 /** With only Wake-on-LAN, a machine that is down looks the same as one that is off. The list then says "unresponsive or off". */
 const seemsOff = ({ facts, up }: FakeMachine) => facts.bmc?.kind === "wol" && !up();
 
-function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, world }: Site): string[] {
+function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors, observed, world }: Site): string[] {
   const isBlind = () => observed.except("api-down", !world.api.reachable);
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
+  const hasBrokenRoute = (name: string) => hypervisors?.hasBrokenRoute(name) ?? false;
   const stillApplies: Readonly<Record<string, (entry: AttentionEntry) => boolean>> = {
     question: ({ run }) => runs.some((one) => one.run === run && one.status === "asking"),
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
@@ -97,10 +100,11 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, wo
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),
     lost: ({ machines }) => isBlind() || some(machines, ({ node, reports }) => !reports() || !node.exists),
-    bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns()),
+    bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns, name }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns() || hasBrokenRoute(name)),
     cordon: ({ machines }) => isBlind() || some(machines, ({ node }) => node.unschedulable),
     taint: ({ machines }) => isBlind() || some(machines, ({ node }) => node.taintedAt !== undefined),
     running: ({ machines }) => isBlind() || some(machines, ({ up }) => up()),
+    "host-down": ({ machines }) => some(machines, ({ bmc }) => bmc.silent) || machines.some(hasBrokenRoute),
     cluster: () => !world.api.reachable,
     node: ({ machines }) => isBlind() || some(machines, ({ node }) => !node.exists),
     freeze: () => freeze !== undefined,

@@ -12,7 +12,7 @@ export const needsFence = "no pod with a claim is moved without a fence";
 
 export const withEvictAfter = (config: Config): Config => ({
   ...config,
-  machines: config.machines.map((machine) => ({ ...machine, evictAfter: "30s" })),
+  machines: config.machines.map((machine) => (machine.hypervisor ? machine : { ...machine, evictAfter: "30s" })),
 });
 
 /** The same ports, but each early eviction is judged by what the pod really is. */

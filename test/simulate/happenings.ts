@@ -11,6 +11,7 @@ import { inFaultyBmcs } from "./faulty-bmcs.ts";
 import { inFaultyFunctions } from "./faulty-functions.ts";
 import { inFirmware } from "./firmware.ts";
 import { inGpus } from "./gpus.ts";
+import { onHypervisors } from "./hypervisor-faults.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
@@ -94,6 +95,7 @@ const kinds = {
   ...inRemovals,
   ...withStarts,
   ...withDarkBmcs,
+  ...onHypervisors,
 };
 export type What = keyof typeof kinds;
 

@@ -15,6 +15,7 @@ export interface Site {
   readonly observed: Observed;
   /** Given to the invariants of requests. */
   readonly bmcs?: Scene["bmcs"];
+  readonly hypervisors?: Scene["hypervisors"];
 }
 
 export const takesAway = new Set(["force-off", "mains-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
@@ -133,7 +134,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       : undefined;
   },
 
-  "no recovery cuts a machine that was lost in a storm"(sent, { observed, world }) {
+  "no recovery cuts a machine that was lost in a storm"(sent, { hypervisors, observed, world }) {
     if (sent.function !== "node-lost" || !takesAway.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
     if (!run || run.agreed > run.asked) return undefined;
@@ -159,7 +160,9 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     // A machine without power is no sign of a broken network.
     const powered = meant.filter((one) => one.name === sent.machine || !observed.except("powered-off", one.power() !== "on"));
     // Lightsout may need five minutes to detect a loss.
-    const lost = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
+    const silent = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
+    // The VMs of one silent host are one failure.
+    const lost = [...Map.groupBy(silent, ({ name }) => hypervisors?.silentHostOf(name) ?? name).values()].map(([first]) => first);
     const most = Math.max(1, Math.min(0.2 * world.machines().length, 10));
     // In the hour after its failed recovery, a machine counts however long before the others it failed.
     const others = lost.filter((one) => one.name === sent.machine || !isGivenUp(one.name, 0));

@@ -1,5 +1,6 @@
 import { createAttention, createIncidents, createLedger, createSettings, type EventStore } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
+import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
 import { allClearIsTrue } from "./all-clear.ts";
 import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
@@ -35,6 +36,7 @@ interface Judging {
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
+  readonly hypervisors: Hypervisors;
   readonly observed: Observed;
   readonly processes: readonly Process[];
   readonly over: AbortSignal;
@@ -143,7 +145,10 @@ export async function keepJudging(judging: Judging): Promise<void> {
     wrong(namesItsCause, causes?.read(shown));
     operator?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
-    wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
+    wrong(
+      "what needs a person is on the list, and nothing stays there",
+      judgeList(shown, { hypervisors: judging.hypervisors, world, observed }),
+    );
     for (const [name, judge] of Object.entries({ ...periodicInvariants, ...jobInvariants }))
       wrong(name, judge(shown, [...down.values()], { world, observed }));
   }

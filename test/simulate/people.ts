@@ -56,11 +56,15 @@ const ofRun = (
 });
 
 /** Answers the open question of a run. */
-export async function answer({ store, send, world }: Scene, { run, subject }: RunSummary, approve: boolean): Promise<void> {
+export async function answer(
+  { store, send, world }: Scene,
+  { function: name, key, run, subject }: RunSummary,
+  approve: boolean,
+): Promise<void> {
   const asked = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "asked");
   if (asked?.is !== "asked" || (approve && heedsWarning(asked.ask, world))) return;
   const { digest, nonce, step } = asked;
-  send(approvalDecided.type, { run, step, nonce, digest, approve, unprompted: false });
+  send(approvalDecided.type, { run, step, nonce, digest, approve, unprompted: false, ...(name === "hypervisor-lost" && { confirm: key }) });
 }
 
 /** A person who is warned that the control planes may be healthy checks their consoles, and approves no cut if one runs. */

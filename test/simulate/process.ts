@@ -36,8 +36,10 @@ import {
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { vmBmc } from "#test/functions/hypervisors/mod.ts";
 import { withEvictAfter } from "./evictions.ts";
 import { withCutRestarting } from "./fast-paths.ts";
+import { bareMetal, hostsYaml, type ProxmoxSite } from "./hypervisor-site.ts";
 import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/controllers/controller.ts";
@@ -82,6 +84,7 @@ type Shape = {
   readonly evicts?: boolean;
   readonly firmware?: boolean;
   readonly fleetBudget?: number;
+  readonly proxmox?: ProxmoxSite;
 };
 
 const known = new Map<string, Config>();
@@ -93,7 +96,7 @@ const known = new Map<string, Config>();
 export function configOf(site: Shape, changes = 0): Config {
   const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks, site.proxmox]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
   const evicting = site.evicts ? withEvictAfter(config) : config;
@@ -113,7 +116,8 @@ const withControlPlanes = (config: Config, { capacity, machines, oneControlPlane
   ...(quorumLoss && { guards: { ...config.guards, quorumLoss: "power-cycle" } }),
 });
 
-function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, repair, wol }: Shape, soak: string): Config {
+function parse(site: Shape, soak: string): Config {
+  const { capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, proxmox = bareMetal, repair, wol } = site;
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
@@ -122,6 +126,7 @@ function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets
     const bmc = (outlets ? fed[name]?.bmc : undefined) ?? special.bmc;
     const redfish = `kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}"`;
     const way = wol && wakeOnly.includes(name) ? "kind: wol, address: 10.0.20.255" : redfish;
+    const bmcYaml = JSON.stringify(vmBmc(proxmox, name)) ?? `{ ${way} }`;
     const isSick = sickGpus && (capacity ? ofPool !== undefined : !controlPlane);
     return `
   ${name}:
@@ -134,9 +139,9 @@ function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets
     rack: ${index % 2 ? "b" : "a"}
     domains: [switch:${index % 2 ? "b" : "a"}]
     gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : isSick ? 2 : gpus}${isSick ? `\n    ${gpuFaultsYaml}` : ""}
-    pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: { ${way} }` : ""}`;
+    pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: ${bmcYaml}` : ""}`;
   });
-  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak}, maxUnavailable: ${maxUnavailable} }\nmachines:${written.join("")}\n`;
+  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak}, maxUnavailable: ${maxUnavailable} }\nmachines:${written.join("")}${hostsYaml(proxmox)}\n`;
   const pools = capacity ? poolYaml(capacity, machines, repair) : repair ? plainPoolsYaml(repair) : "";
   return parseConfig(text + pools + (sickGpus ? nvsentinelYaml : ""), {
     file: "lightsout.yaml",
@@ -157,6 +162,7 @@ export interface Sabotage {
   readonly controller?: (controller: Controller) => Controller;
   readonly chat?: (chat: Chat) => Chat;
   readonly talos?: (talos: TalosMachines) => TalosMachines;
+  readonly power?: (power: Ports["power"]) => Ports["power"];
   readonly status?: (status: SiteStatus) => SiteStatus;
   readonly why?: (why: Why) => Why;
 }

@@ -1,5 +1,6 @@
 import type { EventStore, RunSummary } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
+import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
 import type { SlowDevices } from "#test/functions/slow-devices.ts";
 import type { Hardware } from "#test/ordinary/hardware.ts";
 import type { Observed } from "./observed.ts";
@@ -9,6 +10,7 @@ import type { Process } from "./process.ts";
 /** The parts of the simulation that happenings can read and change. */
 export interface Scene {
   readonly world: FakeWorld;
+  readonly hypervisors: Hypervisors;
   readonly bmcs: SlowDevices;
   /** The cord and the console of a machine. Only operators who follow advice use them. */
   hardwareOf(machine: string): Hardware;

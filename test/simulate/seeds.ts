@@ -17,6 +17,7 @@ import {
   withSickness,
   withSystems,
 } from "./happenings.ts";
+import { hasHypervisors, hypervisorHistoryOf } from "./hypervisor-seeds.ts";
 import { withFaultyBmcs, withOwnFunctions, withPredictions, withSpentBudgets } from "./predicted-faults.ts";
 import { withQuorumLoss } from "./quorum-loss.ts";
 import { withRollouts } from "./rollouts.ts";
@@ -58,4 +59,4 @@ const additions: readonly ((history: History) => History)[] = [
 
 /** The history that `npm run simulate` plays for a seed. */
 export const wholeHistoryOf = (seed: number, days: number): History =>
-  additions.reduce((history, add) => add(history), historyOf(seed, days));
+  hasHypervisors(seed) ? hypervisorHistoryOf(seed, days) : additions.reduce((history, add) => add(history), historyOf(seed, days));

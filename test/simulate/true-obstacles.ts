@@ -1,6 +1,6 @@
 // What really stands in the way of a recovery in a settled site. Nothing here reads Lightsout's store or asks its guards.
 import type { Readiness } from "#adapters/operator/port.ts";
-import { dayMs, hourMs, minuteMs } from "#events";
+import { dayMs, hourMs, minuteMs, switchesOn } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { isMeantToServe } from "./causes.ts";
 import { hasOtherBmcFirmware } from "./firmware-site.ts";
@@ -111,6 +111,11 @@ const obstacles: readonly Obstacle[] = [
     exists: ({ name }, { bmcs }) => bmcs.missedBy(name) > 0,
   },
   {
+    what: "its BMC misses calls, and its outlets need approval",
+    explains: { ask: ["bmc-unreachable"] },
+    exists: ({ facts, name }, { bmcs }) => facts.mains !== undefined && bmcs.missedBy(name) > 0,
+  },
+  {
     what: "etcd needs it for its quorum",
     explains: { ask: ["quorum", "few-control-planes"] },
     exists: isNeededForQuorum,
@@ -129,6 +134,15 @@ const obstacles: readonly Obstacle[] = [
       const runs = runsOn(box, site);
       return runs.some(({ ended }) => !ended) || runs.findLast(({ acts }) => acts.size > 0)?.ok === false;
     },
+  },
+  {
+    what: "a repair has power-cycled it lately",
+    explains: { ask: ["again"] },
+    exists: ({ name }, { observed }) =>
+      observed.sent.some(
+        ({ at, function: by, machine, verb }) =>
+          machine === name && by.startsWith("repair") && switchesOn(verb) && observed.now() - at < dayMs / 2,
+      ),
   },
   { what: "a restart budget is used up", explains: { blocked: ["budget"] }, exists: hasSpentBudget },
   { what: "other machines have failed together", explains: { blocked: ["storm", "burst"] }, stopsEviction: true, exists: hasMassFailure },

@@ -32,11 +32,12 @@ export async function typeCommand(command: string, scene: Scene): Promise<Typed 
   return await scene.processes.find(({ state }) => state === "up")?.type(command);
 }
 
-export function workplaceIn({ clock, hardwareOf, observed, store, world }: Scene, story: Story): Omit<Workplace, "type"> {
+export function workplaceIn({ clock, hardwareOf, hypervisors, observed, store, world }: Scene, story: Story): Omit<Workplace, "type"> {
   const onWork = (machine: string, work: string) => {
     // For the other judges, this is a change of power that Lightsout has not caused.
     observed.failed(machine);
+    for (const { host } of hypervisors.guestsOf(machine)) observed.failed(host.name);
     story.tell("operator", `${work} ${machine}`);
   };
-  return { clock, hardwareOf, onWork, store, world };
+  return { clock, hardwareOf: (machine) => hardwareOf(hypervisors.silentHostOf(machine) ?? machine), onWork, store, world };
 }

@@ -14,6 +14,7 @@ import { valueLines } from "../values.ts";
 interface Options {
   readonly refuse?: boolean;
   readonly note?: string;
+  readonly confirm?: string;
   readonly yes?: boolean;
 }
 
@@ -25,15 +26,21 @@ export function approveCommand(program: Command, shell: Shell): void {
     .argument("<run>", "a run id or its prefix, or a machine with one pending approval")
     .option("--refuse", "decline instead of approving")
     .option("--note <text>", "a note that is recorded with the decision")
+    .option("--confirm <name>", "the hypervisor's name; needed to approve its recovery")
     .option("--yes", "approve without a prompt; needed if there is no terminal")
     .action(
-      shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {
+      shell.action(async (given: string, { confirm, refuse = false, note, yes = false }: Options) => {
         if (refuse && yes) throw new Failure("usage", "--yes and --refuse cannot be used together", { hint: "Use only one of them" });
         const question = await findQuestion(shell, given);
         const rollout = (await findRollout(shell, question))?.rollout;
         const steps = refuse || shell.json ? [] : await stepLines(shell, question.run);
         const plan = planLines(question, steps.length > 0, rollout && ["", ...rolloutLines(rollout)]);
         shell.say(...questionLines(question), ...plan, ...steps);
+        if (!refuse && question.confirm !== undefined && confirm !== question.confirm) {
+          throw new Failure("usage", "This approval needs the hypervisor's name", {
+            hint: `lightsout approve ${question.run} --confirm ${question.confirm}`,
+          });
+        }
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("No decision was made. The request is still pending.");
           return "failed";
@@ -47,6 +54,7 @@ export function approveCommand(program: Command, shell: Shell): void {
           digest,
           approve: !refuse,
           ...(note === undefined ? {} : { note }),
+          ...(confirm !== undefined && { confirm }),
           ...(!refuse && { unprompted: yes }),
         };
         const accepted = await shell.client.post<Accepted>(`/v1/runs/${segment(run)}/decide`, decision);

@@ -88,8 +88,8 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("confirmed", [attested]),
     ...field("timed wake", why.timedWakes ?? []),
     ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}${unlessAbove(incident.reason)}`]),
-    ...field("last outage", [why.lastCrash && crashLine(why.lastCrash)]),
     ...field("downtime", why.downtimes?.map(({ text }) => text) ?? []),
+    ...field("last outage", [why.lastCrash && crashLine(why.lastCrash)]),
     ...field("crash logs", [why.lastCrash && `lightsout log ${why.machine} --crashes`]),
     ...field("to clean up", left),
     ...field(

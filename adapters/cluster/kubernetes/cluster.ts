@@ -24,7 +24,7 @@ import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
-import { readReplicas } from "./replicas.ts";
+import { readPodsAndReplicas, readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
 import { readServices } from "./services.ts";
@@ -135,7 +135,8 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     missingForOwners: (signal) => missingForOwners(client, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
-    replicaStates: (scope, signal) => readReplicas(access, scope, signal),
+    replicaStates: (namespace, signal) => readReplicas(access, namespace, signal),
+    podsAndReplicas: (machine, signal) => readPodsAndReplicas(access, machine, signal),
     ...volumes,
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     removeTerminatingPods: (machine, proof, signal) => removeTerminatingPods(access, machine, proof, signal),

@@ -1,16 +1,18 @@
-import { type Replica, workloadOf } from "../port.ts";
+import { type PodsAndReplicas, type Replica, workloadOf } from "../port.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
-import { claims, listPods, listPodsIn, podRead, readinessOf } from "./pods.ts";
+import { claims, listPods, listPodsIn, podRead, podView, readinessOf } from "./pods.ts";
 
-/** The replicas on a machine or in a namespace, with one request. */
-export async function readReplicas(
-  access: NodeAccess,
-  scope: { readonly machine: string } | { readonly namespace: string },
-  signal?: AbortSignal,
-): Promise<Replica[]> {
-  const listed = "machine" in scope ? await listPods(access, scope.machine, signal) : await listPodsIn(access, scope.namespace, signal);
-  return listed.flatMap((pod) => replicaOf(pod) ?? []);
+export async function readReplicas(access: NodeAccess, namespace: string, signal?: AbortSignal): Promise<Replica[]> {
+  return (await listPodsIn(access, namespace, signal)).flatMap((pod) => replicaOf(pod) ?? []);
+}
+
+export async function readPodsAndReplicas(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodsAndReplicas> {
+  const listed = await listPods(access, machine, signal);
+  return {
+    pods: listed.flatMap((pod) => podRead(pod, new Set()) ?? []).map(podView),
+    replicas: listed.flatMap((pod) => replicaOf(pod) ?? []),
+  };
 }
 
 const timeOf = (value: unknown): number | undefined => Date.parse(text(value) ?? "") || undefined;

@@ -70,6 +70,7 @@ const decision = z.strictObject({
   digest: z.string(),
   approve: z.boolean(),
   note: z.string().max(2000).optional(),
+  confirm: z.string().optional().describe("needed to approve a request that has confirm: the same name"),
   unprompted: z
     .boolean()
     .optional()

@@ -1,8 +1,12 @@
 import { z } from "zod";
+import { systemClock, withinOr } from "#events";
 import type { Health, OperatorApi } from "../../operator/port.ts";
 import { briefHealth, health, unknownHealth } from "../../operator/schema/fleet.ts";
 import { nobody } from "../auth.ts";
 import { json, type Route, route } from "../route.ts";
+
+/** Calls to a failed store wait much longer than a probe does. */
+const readyWithinMs = 4000;
 
 const ready = z.strictObject({ ready: z.boolean() });
 
@@ -31,8 +35,8 @@ export const healthRoutes: readonly Route[] = [
     summary: "200 if the store accepts events, otherwise 503",
     responses: { 200: ready, 503: ready },
     async handle({ operator }) {
-      const found = await checkHealth(operator);
-      const takes = "store" in found && found.store.ok;
+      const found = await withinOr(systemClock, readyWithinMs, checkHealth(operator), undefined);
+      const takes = found !== undefined && "store" in found && found.store.ok;
       return json({ ready: takes }, takes ? 200 : 503);
     },
   }),

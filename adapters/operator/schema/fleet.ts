@@ -37,6 +37,7 @@ export const question = named(
       plan: z.unknown(),
       from: z.string().describe("who may approve or decline"),
       except: z.string().exactOptional().describe("the requester, if the site requires someone else to approve"),
+      confirm: z.string().exactOptional().describe("the name of a hypervisor, which an approval must repeat as confirm"),
       wipes: z.literal(true).exactOptional().describe("approving allows disks to be wiped"),
       until: timestamp,
     })

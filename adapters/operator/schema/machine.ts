@@ -96,7 +96,14 @@ export const versions = named(
 
 export const inventoryEntry = named(
   "InventoryEntry",
-  z.strictObject({ name: z.string(), pool: z.string(), rack: text }).describe("a machine of the inventory"),
+  z
+    .strictObject({
+      name: z.string(),
+      pool: z.string(),
+      rack: text,
+      hypervisor: z.literal(true).exactOptional().describe("a command for its pool or rack leaves it out"),
+    })
+    .describe("a machine of the inventory"),
 );
 
 const machineRow = named(

@@ -4,8 +4,7 @@ import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
 import { createPassword } from "../password.ts";
 
-/** Proxmox answered, but cannot pass the request on to the VM's node. */
-export class NodeUnreachableError extends DeviceError {}
+export const mayStillRun = "The VM's node does not answer, and the VM may still run there";
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
@@ -43,8 +42,7 @@ export function createApi(options: HttpDevice): Api {
     const { code, hint } = judge(reply.status, message);
     const refused = reply.status < 500 || changedNothing(message);
     const about = { target: machine, operation, effect: request.changes && !refused ? "unknown" : "none" } as const;
-    const Failure = code === "LO_BMC_UNREACHABLE" ? NodeUnreachableError : DeviceError;
-    throw new Failure(code, about, `Proxmox answered ${message}`, {
+    throw new DeviceError(code, about, `Proxmox answered ${message}`, {
       ...(hint !== undefined && { hint }),
       isTemporary: isTemporary(message),
     });
@@ -77,6 +75,6 @@ function judge(status: number, message: string): { code: DeviceErrorCode; hint?:
     return { code: "LO_BMC_REFUSED", hint: "Grant the token that privilege; `lightsout doctor` lists the missing privileges" };
   if (status === 200) return { code: "LO_BMC_PROTOCOL", hint: "Check that Proxmox VE answers at this address and port" };
   // pveproxy answers 595 to 599 if it cannot pass a request on.
-  if (status >= 595) return { code: "LO_BMC_UNREACHABLE", hint: "The VM's node does not answer, and the VM may still run there" };
+  if (status >= 595) return { code: "LO_BMC_UNREACHABLE", hint: mayStillRun };
   return isLocked(message) ? { code: "LO_BMC_BUSY", hint: "Try again when its task has ended" } : { code: "LO_BMC_REFUSED" };
 }

@@ -1,11 +1,14 @@
+import { memoize } from "#events";
 import { whole } from "../../quantities.ts";
 import { hostInUrl } from "../../url-host.ts";
 import { login, type Misfit, network, powerDriver } from "../driver.ts";
 import { createConnection, httpDeviceOf } from "../http.ts";
 import { fetchBmcCertificate, tls } from "../tls.ts";
+import { createAddresses, type DeclaredVms } from "./addresses.ts";
 import { createApi } from "./api.ts";
-import { createNodes, listVms, type Nodes } from "./nodes.ts";
+import { createNodes, type Nodes } from "./nodes.ts";
 import { createProxmoxPower, proxmoxCan } from "./power.ts";
+import { listResources, readMembership } from "./resources.ts";
 
 export const proxmox = powerDriver({
   name: "Proxmox VE",
@@ -41,20 +44,36 @@ export const proxmox = powerDriver({
   async list(bmc, { signal, ...options }) {
     const api = createApi(httpDeviceOf(bmc.address, bmc, options));
     try {
-      return (await listVms(api, signal)).map(({ name, state, vmid }) => ({ keys: { vmid: String(vmid) }, name, state }));
+      const { guests } = await listResources(api, signal);
+      const { others } = (await readMembership(api, signal)) ?? {};
+      const vms = [...guests.values()].filter(({ isVm }) => isVm);
+      return vms.map(({ name, node, state, vmid }) => ({ keys: { vmid: String(vmid) }, name, state, hostAddress: others?.get(node) }));
     } finally {
       await api.close();
     }
   },
   open(options) {
-    const clusters = new Map<string, Nodes>();
+    const declaredWith = memoize((_token: string): DeclaredVms => ({ machines: new Map(), devices: new Map() }));
+    const nodesAt = memoize((_login: string): Nodes => createNodes(options.clock));
     return {
       create(machine, bmc) {
         const device = httpDeviceOf(machine.name, bmc, options);
-        const cluster = `${device.user} ${device.address}`;
-        const nodes = clusters.get(cluster) ?? createNodes(options.clock);
-        clusters.set(cluster, nodes);
-        return createProxmoxPower({ ...device, expect: machine, vmid: bmc.vmid, nodes });
+        const { address, clock, password, user } = device;
+        const { vmid } = bmc;
+        const token = `${user}=${password}`;
+        const declared = declaredWith(token);
+        declared.isAmbiguous ||= declared.machines.has(vmid);
+        declared.machines.set(vmid, machine.name);
+        if (!declared.devices.has(address)) declared.devices.set(address, device);
+        const addresses = createAddresses(device, bmc.address, declared);
+        return createProxmoxPower({
+          machine: machine.name,
+          vmid,
+          addresses,
+          clock,
+          expect: machine,
+          nodes: nodesAt(`${token} ${address}`),
+        });
       },
     };
   },

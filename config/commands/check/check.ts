@@ -55,7 +55,7 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
   const machines: MachineProblems[] = [];
   const gaps: { readonly what: string; readonly why: string; readonly machine: string }[] = [];
   const standIns = new Map<string, string>();
-  for (const machine of asked) {
+  for (const machine of asked.filter(({ hypervisor }) => !hypervisor)) {
     const { name } = machine;
     const declaration = declarationOf(name);
     const verdict: OfflineVerdict = declaration

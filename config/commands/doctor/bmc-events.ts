@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { listenHint } from "#adapters/listen-hint.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { undeliverable } from "#adapters/triggers/bmc/subscriptions.ts";
 import { isLoopback } from "#adapters/url-host.ts";
@@ -6,7 +7,7 @@ import { UnsupportedError } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { destinationsOf, prepareReceiver, receiverUrl } from "../../wire/bmc-events.ts";
 import { type DoctorFinding, failure, judgeExpiry, ok, warning } from "./check.ts";
-import { bindable, listenHint } from "./server.ts";
+import { bindable } from "./server.ts";
 
 /** Checks the key, the certificate and the address of the receiver. */
 export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: number): Promise<DoctorFinding[]> {

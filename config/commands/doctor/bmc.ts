@@ -30,6 +30,7 @@ export async function checkBmc(
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
   const { raw, state: proven, seems: power = proven, todo } = state.found;
   context.states.set(name, proven);
+  if (state.found.host) context.hosts.set(name, state.found.host);
   const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be queried";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [

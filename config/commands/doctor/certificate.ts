@@ -18,6 +18,8 @@ export interface BmcContext {
   readonly saw: (machine: string, fingerprint: string) => void;
   /** Gets the power state that each BMC has reported, by machine. */
   readonly states: Map<string, PowerStatus["state"]>;
+  /** The host of each VM. */
+  readonly hosts: Map<string, NonNullable<PowerStatus["host"]>>;
   /** Gets every serial that each BMC has reported of its machine. */
   readonly serials: Map<string, readonly string[]>;
   readonly now: () => number;

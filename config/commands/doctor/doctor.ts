@@ -62,6 +62,8 @@ export interface DoctorOptions {
 
 /** How many machines are checked at the same time. A silent BMC takes half a minute, and a hall may have a hundred of them. */
 const atOnce = 64;
+/** Matches no certificate. A VM may be read through the address of another, whose certificate has failed its check. */
+const uncheckedPin = "0".repeat(64);
 
 const host: readonly DoctorFinding[] = [
   ok("Node.js", `${process.versions.node}, at ${process.execPath}`),
@@ -101,6 +103,18 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   const events = subscriptionCheck(config, runs);
   const talos = await openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
+    const hosts: BmcContext["hosts"] = new Map();
+    const ofMachines = await checkMachines(machines, {
+      addressOf: options.osAddress ?? addressesOf(inventory, () => undefined),
+      pinned,
+      hosts,
+      cluster,
+      sleepers,
+      events,
+      talos: talos.talos,
+      withinMs,
+      now,
+    });
     return [
       ...of("configuration", about),
       ...of("this host", host),
@@ -109,6 +123,8 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
+      // The hosts of only some VMs would give a wrong forecast.
+      ...of("cluster", cluster.forecast?.(machines.length < config.machines.length ? new Map() : hosts) ?? []),
       ...of("dependencies", await findings("addresses", withinMs, (signal) => checkDependencies(config, needed, signal))),
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),
@@ -123,18 +139,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
-      ...(
-        await checkMachines(machines, {
-          addressOf: options.osAddress ?? addressesOf(inventory, () => undefined),
-          pinned,
-          cluster,
-          sleepers,
-          events,
-          talos: talos.talos,
-          withinMs,
-          now,
-        })
-      ).flatMap(({ found, name }) => of(name, found)),
+      ...ofMachines.flatMap(({ found, name }) => of(name, found)),
     ];
   } finally {
     await talos.talos?.close();
@@ -173,6 +178,7 @@ async function checkMachines(
   machines: Config["machines"],
   context: {
     pinned: ReadonlyMap<string, string> | undefined;
+    hosts: BmcContext["hosts"];
     cluster: ClusterSeen;
     addressOf: NonNullable<DoctorOptions["osAddress"]>;
     sleepers: ReadonlyMap<string, DoctorFinding>;
@@ -185,7 +191,7 @@ async function checkMachines(
   const { cluster, now, pinned, talos, withinMs } = context;
   const seen = new Map<string, string>();
   // Only send the password to a BMC that shows the certificate that was just checked. Nothing is stored.
-  const pins = { get: (machine: string) => seen.get(machine), set: () => undefined };
+  const pins = { get: (machine: string) => seen.get(machine) ?? uncheckedPin, set: () => undefined };
   const powers = createPowers({ machines, clock: systemClock, pins, os: createOs(context.addressOf, systemClock) });
   const mains = createMains({ machines, clock: systemClock });
   const states: BmcContext["states"] = new Map();
@@ -193,6 +199,7 @@ async function checkMachines(
     powers,
     pinned,
     states,
+    hosts: context.hosts,
     serials: new Map<string, readonly string[]>(),
     saw: (machine: string, fingerprint: string) => void seen.set(machine, fingerprint),
     now,
@@ -206,15 +213,22 @@ async function checkMachines(
     const serials = ofBmc.then(() => bmcs.serials.get(machine.name) ?? []);
     const [bmc, os, alive] = await Promise.all([
       ofBmc,
-      talos && !sleeps ? checkTalos(machine, talos, withinMs, serials) : [],
-      checkAlive(machine, !cluster.absent),
+      talos && !sleeps && !machine.hypervisor ? checkTalos(machine, talos, withinMs, serials) : [],
+      checkAlive(machine, !cluster.absent && !machine.hypervisor),
     ]);
     const answers = os.length > 0 && os.every(({ result }) => result === "ok");
     const health = talos && answers ? await checkTalosHealth(machine, talos, withinMs) : [];
     const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
     results[index] = {
       name: machine.name,
-      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, nodes, cluster.now)), ...os, ...health, ...alive],
+      found: [
+        ...bmc,
+        ...outlets,
+        ...(sleeps ? [sleeps] : checkNode(machine, machine.hypervisor ? undefined : nodes, cluster.now)),
+        ...os,
+        ...health,
+        ...alive,
+      ],
     };
   };
   try {

@@ -1,4 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
+import { listenHint } from "#adapters/listen-hint.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { listed } from "#events";
 import { neverSleeps } from "#functions/shared/fleet/fleet.ts";
@@ -7,7 +8,7 @@ import { hasTls } from "../../wire/api-certificate.ts";
 import { policyOf } from "../../wire/policy.ts";
 import { type DoctorFinding, failure, ok, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
-import { bindable, listenHint } from "./server.ts";
+import { bindable } from "./server.ts";
 
 /** Finds pools that scale, but whose machines would never sleep. */
 export function checkScale(config: Config, inventory: Inventory): DoctorFinding[] {

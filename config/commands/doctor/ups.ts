@@ -61,7 +61,7 @@ function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Doc
 }
 
 function judgeStages({ feeds, name, off }: Supply, machines: readonly MachineConfig[]): DoctorFinding[] {
-  const fed = machines.filter((machine) => feeds.has(machine.name) && !machine.carriesLightsout);
+  const fed = machines.filter((machine) => feeds.has(machine.name) && !machine.carriesLightsout && !machine.hypervisor);
   const stageOf = ({ pool }: MachineConfig) => off.findIndex(({ pools }) => pools.includes(pool));
   const shed = fed.filter((machine) => stageOf(machine) >= 0);
   const about = (found: readonly MachineConfig[], what: string, todo: string) =>

@@ -10,6 +10,7 @@ import { filesOf, openDraft } from "./file.ts";
 import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
 import type { Logins } from "./logins.ts";
 import { enterOutlets } from "./outlet.ts";
+import { createHostFinder } from "./own-host.ts";
 import { isBmcKind } from "./probe.ts";
 import { agrees, described, noTerminal } from "./questions.ts";
 import { readSubnet } from "./scan.ts";
@@ -89,7 +90,7 @@ async function enter(setup: Setup, found: Found): Promise<readonly InitMachine[]
   const { device, machine } = found;
   await requireTrust(setup, found);
   if (machine?.bmc) return [await completeThroughBmc(setup, device, machine, machine.bmc)];
-  return isBmcKind(device.kind) ? enterBmc(setup, device) : enterOutlets(setup, device);
+  return isBmcKind(device.kind) ? enterBmc(setup, device, createHostFinder(setup, device)) : enterOutlets(setup, device);
 }
 
 /** Enters all devices or none. */

@@ -1,6 +1,7 @@
 import { Failure } from "#adapters/cli/mod.ts";
 import type { Board, Replacement, ReplaceOptions } from "#adapters/cli/replace-hooks.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
+import { allMachines } from "#adapters/inventory/port.ts";
 import { normaliseMac } from "#adapters/netboot/identify.ts";
 import { messageOf } from "#events";
 import { loadConfig } from "../../load.ts";
@@ -30,7 +31,7 @@ export async function prepareReplacement(options: ReplaceOptions, env: Environme
   const isPinStored = tls?.verify === "first-use";
   const pinned = tls?.verify === "pin" ? tls.pin : isPinStored ? row.pinned : undefined;
   const bmc = settings && machine.bmc?.can?.includes("identity") !== false ? await readBmc(settings, pinned, options) : undefined;
-  const others = inventory.machines().filter((one) => one.name !== name);
+  const others = allMachines(inventory).filter((one) => one.name !== name);
   const { board, notes } = newIdentity({ machine, others, row, fleet, bmc, macs });
 
   const before: Board = { uuid: machine.uuid, serial: machine.serial, macs: machine.macs, certificate: pinned };

@@ -25,6 +25,7 @@ export function withKeptMachines(inventory: Inventory, inventoryId: number): Inv
       kept.list ??= Object.freeze(inventory.machines().map(keep));
       return kept.list;
     },
+    hypervisors: () => (inventory.hypervisors?.() ?? []).map(keep),
     machine: (name) => keep(inventory.machine(name)),
     byNode(node) {
       const machine = inventory.byNode(node);

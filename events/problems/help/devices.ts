@@ -15,6 +15,14 @@ export const deviceHelp = {
       step("If the change is intended, accept it", "lightsout baseline accept <machine>"),
     ],
   },
+  hypervisor: {
+    meaning: "A declared hypervisor fails its liveness check, and Lightsout does not offer to restart it.",
+    causes: "The check is wrong, guests still run, the power cannot be switched, or a recovery was declined or has failed.",
+    steps: [
+      step("Check its liveness check, BMC and outlets", "lightsout doctor <machine>"),
+      step("If the host hangs, restart it with its VMs", "lightsout power cycle <machine> --hard"),
+    ],
+  },
   "links-lost": {
     meaning: "A network or RDMA link is down, or is slower than before.",
     causes: "A bad cable, transceiver, network card or switch port. If several machines are affected, suspect the switch.",
@@ -60,8 +68,10 @@ export const deviceHelp = {
     meaning: "A GPU is out of service, so its machine takes no new GPU pods.",
     causes: "The fault returned after repairs, or no restart can fix it.",
     steps: [
-      step("Print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
-      step("To allow GPU pods again without a replacement", "lightsout gpus release <machine>"),
+      step("Unless its outlets were already power-cycled, shut it down and unplug it for 30 seconds", "lightsout power off <machine>"),
+      step("Plug it in and power it on", "lightsout power on <machine>"),
+      step("Allow GPU pods again", "lightsout gpus release <machine>"),
+      step("If the fault returns, print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
     ],
   },
   "gpus-unread": {

@@ -163,6 +163,11 @@ export const instanceHelp = {
     ],
     notes: ["Certificates are still verified against the name, and a machine's identity is still checked before every action."],
   },
+  "quorum-placement": {
+    meaning: "One Proxmox host or failure domain has so many control planes that etcd would lose its quorum with it.",
+    causes: "A VM has migrated, or the site has fewer than three hosts, switches or PDUs.",
+    steps: [step("See what else would fail with it", "lightsout doctor"), step("Move a control plane, or accept the risk")],
+  },
   dependency: {
     meaning: "A server that Lightsout needs has an address of the cluster that it manages, so the server can fail with that cluster.",
     causes:
@@ -206,6 +211,14 @@ export const instanceHelp = {
     meaning: "The Lightsout instances have different machine lists, so a recovery or a command can fail.",
     causes: "A configuration change reached only some hosts.",
     steps: [step("Give every host the same configuration, check it on each, and reload", "lightsout config check")],
+  },
+  instances: {
+    meaning: "A Lightsout instance died at least 15 minutes ago, and none has replaced it. The other instances do its work.",
+    causes: "Its host is down, it cannot reach NATS, or it cannot start. An instance that you stop is not reported.",
+    steps: [
+      step("On its host, check the setup, and start Lightsout again", "lightsout doctor"),
+      step("If the instance is permanently gone, accept the problem", "lightsout accept instances/missing"),
+    ],
   },
   controller: {
     meaning: "One of Lightsout's background tasks keeps failing, or hangs. The message names the task.",

@@ -169,10 +169,11 @@ export const machineHelp = {
   unprotected: {
     meaning: "The Node is Ready, but Lightsout could not recover the machine automatically if it failed now.",
     causes:
-      "Its identity or role differs from the inventory, its last drill is no longer valid, a restart budget is used up, its BMC has reported a false Off or keeps reporting other work, or a guard cannot read its data.",
+      "Its identity or role differs from the inventory, its last drill is no longer valid, a restart budget is used up, its BMC has reported a false Off or keeps reporting other work, a firewall or a missing route hides it from Lightsout, or a guard cannot read its data.",
     steps: [
       step("Show the cause, and when a budget is available again", "lightsout why <machine>"),
       step("Find the mismatch", "lightsout doctor <machine>"),
+      step("If it cannot be reached, open TCP ports 50000 and 10250 to Lightsout, and check again", "lightsout doctor <machine>"),
       step("If its mainboard was replaced, accept the new identity", "lightsout replace <machine>"),
       step(
         "If its drill is no longer valid, repeat it, with `--force-off` if a forced power-off has failed. This restarts the machine",

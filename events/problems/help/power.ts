@@ -2,6 +2,18 @@ import { type HelpByKind, step } from "./entry.ts";
 
 /** BMCs, outlets and batteries. */
 export const powerHelp = {
+  "host-down": {
+    meaning: "A Proxmox host does not respond, and none of its VMs is known to serve. The VMs count as one failure.",
+    causes: "The host has lost power, hangs, restarts, or has lost its network.",
+    steps: [
+      step("Check the host, and start it"),
+      step(
+        "If it stays down and pods are stuck, unplug it. Check in Proxmox that no other host runs the VM, and confirm each VM",
+        'lightsout attest <machine> off --reason "it is unplugged"',
+      ),
+      step("When the host is back, start any VM that has not started with it", "lightsout power on <machine>"),
+    ],
+  },
   "bmc-lost": {
     meaning: "The machine is down, and Lightsout cannot recover it because its BMC is unusable.",
     causes: "The machine lost all power, the management network is down, or the BMC's password or certificate changed.",

@@ -1,6 +1,6 @@
 // A recovery whose device does not take its request knows that nothing has happened, so it does not park. It stalls: it is listed for
 // operators, and continues when the device answers. A command parks instead, because it must not take effect days after it was given.
-import { reviveRequested } from "../../catalogue/power.ts";
+import { hypervisorLost, reviveRequested } from "../../catalogue/power.ts";
 import { isBuiltinThat } from "../../catalogue/shadowing.ts";
 import type { Act, Observation } from "../../runs/function.ts";
 import { needlessCode } from "../../runs/outcome.ts";
@@ -17,7 +17,7 @@ export const stalledEveryMs = 20_000;
 
 /** Whether the act belongs to a built-in recovery that has no other way to continue. */
 export function mayStall({ spec }: RunContext, { giveUpAfter, mayFail, refusal, within }: Act): boolean {
-  const recovers = isBuiltinThat(isRecovery, spec.on) || spec.on === reviveRequested;
+  const recovers = isBuiltinThat(isRecovery, spec.on) || spec.on === reviveRequested || spec.on === hypervisorLost;
   return recovers && spec.hasBackstop === true && within === undefined && !giveUpAfter && !mayFail && !refusal;
 }
 

@@ -27,14 +27,19 @@ export const intakeConsumers = Object.entries(concurrency).map(([lane, atOnce]) 
  * event that cannot be read becomes a dead letter with the reason.
  */
 export async function startIntake(parts: WorkerParts): Promise<Stop> {
-  const stops = await Promise.all(
+  const results = await Promise.allSettled(
     intakeConsumers.map(({ atOnce, filter, name }) =>
       parts.runtime.store.log.consume("events", filter, name, (record) => take(parts, record), atOnce),
     ),
   );
-  return async () => {
-    await Promise.all(stops.map((stop) => stop()));
+  const stop: Stop = async () => {
+    await Promise.all(results.map((result) => result.status === "fulfilled" && result.value()));
   };
+  const failed = results.find((result) => result.status === "rejected");
+  if (!failed) return stop;
+  // The other consumers would keep taking events for a worker that never started.
+  await stop();
+  throw failed.reason;
 }
 
 async function take(parts: WorkerParts, record: LogRecord): Promise<void> {

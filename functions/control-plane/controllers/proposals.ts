@@ -18,6 +18,7 @@ import {
   worstVerdict,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
+import { pendingHostStart } from "../../shared/probes/host-start.ts";
 import { whyBooting } from "../../shared/probes/judged-loss.ts";
 import { type ApiOutage, lastNodeRecord, type MemberState } from "../../shared/records/control-plane.ts";
 import { restoresQuorum } from "../../shared/rules/acts.ts";
@@ -67,8 +68,10 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
   const parent = specs.find(({ on, own }) => on === quorumLost && own !== "added");
   const child = specs.find((spec) => restoresQuorum({ function: spec }));
 
-  /** Returns why the machine's last proposal rules out a new one; `undefined` if it does not. */
+  /** Returns why the machine's last proposal, or the start of its host, rules out a new proposal. */
   const noteOfProposal = async (machine: string, { proposal }: MemberState): Promise<Note | string | undefined> => {
+    const hostStart = await pendingHostStart(machine, ports, runs, store);
+    if (hostStart && clock.now() < hostStart.until) return recovering(hostStart.run);
     if (!proposal) return undefined;
     const summary = await runs.get(proposal.run, "cluster");
     const end = (await ports.childRuns.ended(proposal.run, childStepOf(machine), controlPlaneLost)) ?? (summary && outcomeOfRun(summary));

@@ -22,8 +22,10 @@ import { isSilentUnnoticed } from "../../shared/fleet/leases.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
 import { lastEtcdReading } from "../../shared/records/control-plane.ts";
+import { causeOf } from "../../shared/rules/diagnosis/facts.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
-import { hindranceOfDiagnosis, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
+import { hindranceOfDiagnosis, hindranceOfReach, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
+import { attemptsFor, isOwnPowerCycle } from "../../shared/rules/repair.ts";
 import type { FleetView } from "../fleet-view.ts";
 import type { Objection } from "../preflight.ts";
 import { type RecoveryPath, recoveryPathsIn } from "../recovery-path.ts";
@@ -55,6 +57,19 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
   };
   let stored: Promise<Stored> | undefined;
 
+  /** The recovery of a hypervisor needs neither a Node nor the Kubernetes API, and asks for approval at any trust. */
+  const ofHypervisor = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
+    const { name } = facts.machine;
+    const failure = look.silent.get(name);
+    const seen = await bucketCopy(look.runtime.picture, "seen");
+    const relevant = objections.filter(
+      ({ against, guard, says }) => against.includes("recovery") && (says !== "ask" || guard === "hypervisor"),
+    );
+    const obstacles = await Promise.all(relevant.map((objection) => obstacleOf(name, objection, seen)));
+    const worst = failure ? failedPower(facts, failure, await pathOf(name)) : worstVerdict(obstacles);
+    return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
+  };
+
   const find = async (facts: MachineFacts, objections: readonly Objection[]): Promise<Unready | undefined> => {
     const { entry, machine, node, power } = facts;
     const leftOff = standingLeftOff(entry);
@@ -63,6 +78,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
       return entry.want === "off" && !entry.asleep
         ? { state: "blocked", key: "off", reason: "it is meant to be off" }
         : { state: "blocked", key: "asleep", reason: "it is asleep" };
+    if (machine.hypervisor) return await ofHypervisor(facts, objections);
     if (ofSite) return ofSite;
     stored ??= readStored(look);
     const { isAccepted, ofEtcd, seen } = await stored;
@@ -81,7 +97,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const ofPower = failure ? failedPower(facts, failure, path) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen)];
+    const obstacles = [ofPower || undefined, disprovedBmc(facts), occupiedBy(facts, seen), unreached(facts), recentRepair(facts)];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection, seen));
     // The recovery without quorum writes nothing to the cluster, and does not need its API.
     if (!path.withoutQuorum) obstacles.push(ofEtcd, dependencyOnItself(machine.name, "api", look, isAccepted));
@@ -156,6 +172,13 @@ function unmetPrecondition(facts: MachineFacts, { ports }: FleetView, seen: Stor
   return { says: "wait", key: "never-healthy", reason: "Lightsout has not seen its Node healthy yet", since: run && facts.now };
 }
 
+/** While the kubelet still answers, a hang is recovered without approval, but whether Talos is healthy afterwards stays unknown. */
+function unreached({ machine, node, outOfReach }: MachineFacts): Obstacle | undefined {
+  if (!outOfReach) return undefined;
+  const { code, why } = hindranceOfReach(outOfReach, machine, node);
+  return { says: "ask", key: code, reason: why, isUnknown: !outOfReach.isKubeletSilent };
+}
+
 /** Finds a server that the machine's recovery needs and that runs on the machine itself, so that a hang would take it down too. */
 function dependencyOnItself(machine: string, role: Role, look: FleetView, isAccepted: Stored["isAccepted"]): Obstacle | undefined {
   const found = selfHostedBy(look.runtime, machine, role);
@@ -182,6 +205,13 @@ function unreadySite({ nodes, ports, runtime }: FleetView): Unready | undefined 
   if (ports.cluster.absent)
     return { state: "blocked", key: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
   return nodes ? undefined : { state: "unknown", key: "cluster", reason: "the Kubernetes API cannot be read" };
+}
+
+/** The guard `again` counts a repair's power cycle only once there is an incident, which a serving machine does not have. */
+function recentRepair({ health, machine, repairs }: MachineFacts): Obstacle | undefined {
+  const trouble = health?.trouble;
+  if (trouble?.servingSince === undefined || !attemptsFor(repairs, causeOf(machine.name, trouble)).some(isOwnPowerCycle)) return undefined;
+  return { says: "ask", key: "again/repair", reason: "a repair has power-cycled it, and it has not been healthy for long enough since" };
 }
 
 const disprovedBmc = ({ machine, power }: MachineFacts): Obstacle | undefined =>

@@ -2,6 +2,7 @@ import { type Advice, isDistrusted, lightsout, type Problem, patienceMs, sameUui
 import { statusOf } from "../../shared/fleet/status.ts";
 import { replacedBoard } from "../../shared/rules/identity.ts";
 import { reasonOf } from "../../shared/rules/readiness-reasons.ts";
+import { hindranceOfReach } from "../../shared/rules/recovery/preconditions.ts";
 import { isFault, readinessFor } from "./classify.ts";
 import type { Surveyed } from "./survey.ts";
 
@@ -10,6 +11,13 @@ function adviceFor(first: Surveyed, all: readonly Surveyed[]): Advice {
   const { code } = first.readiness;
   const flags = first.needsForcedDrill ? ["--force-off"] : [];
   const needsDrill = code === "drill-lapsed" || (code === "bmc-disproved" && !isDistrusted(first.facts.power));
+  const { run } = first.facts;
+  // A new drill would only wait behind that run, which may be the drill itself.
+  if (needsDrill && run)
+    return {
+      hands: `Let the open run on ${name} finish. Unless it is a drill, drill ${name} afterwards`,
+      commands: [lightsout("show", run.run)],
+    };
   const down = needsDrill ? controlPlaneDownBeside(first, all) : undefined;
   // The guard `quorum` would refuse the drill now.
   if (down)
@@ -50,10 +58,19 @@ function withoutTrustedBmc(one: Surveyed): Surveyed | [] {
   return { ...one, readiness: readinessFor({ state: "blocked", key: "bmc-disproved", reason }) };
 }
 
+/** Lists `out-of-reach` even if readiness shows a stronger obstacle, such as trust `observe`. A changed address has its own problem. */
+function unreached(one: Surveyed): Surveyed | [] {
+  const { health, hold, machine, node, outOfReach } = one.facts;
+  if (!outOfReach || hold || health?.os?.movedTo) return [];
+  const { code, why } = hindranceOfReach(outOfReach, machine, node);
+  return { ...one, readiness: readinessFor({ state: "ask", key: code, reason: why }) };
+}
+
 /** One problem for each fault that leaves serving machines unprotected, unless another controller lists it. */
 export function readinessProblems(surveyed: readonly Surveyed[]): Problem[] {
   const isQuorumExpected = surveyed.filter(({ facts }) => facts.machine.role === "control-plane").every(isUndisturbed);
-  const serving = [...surveyed, ...surveyed.flatMap(withoutTrustedBmc)].filter(
+  const others = surveyed.filter(({ readiness }) => readiness.code !== "out-of-reach");
+  const serving = [...others, ...surveyed.flatMap(unreached), ...surveyed.flatMap(withoutTrustedBmc)].filter(
     ({ facts, readiness }) => isFault(readiness) && facts.node?.ready === "true",
   );
   return [...Map.groupBy(serving, ({ readiness }) => readiness.code ?? "")].flatMap(([code, group]): Problem[] => {

@@ -1,3 +1,4 @@
+import { allMachines } from "#adapters/inventory/port.ts";
 import { type OperatorApi, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
 import {
   type AttentionEntry,
@@ -40,7 +41,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     ? readinessFor({ state: "unknown", key: "unchecked", reason: `Lightsout cannot read the state of its machines: ${fleet.error}` })
     : readinessFor({ state: "blocked", key: "store", reason: `Lightsout cannot use its store: ${store.detail}` });
 
-  const names = ports.inventory.machines().map(({ name }) => name);
+  const names = allMachines(ports.inventory).map(({ name }) => name);
   const groups = surveyed ? groupsOf(surveyed) : [{ ...unread, machines: names }];
   const problems = attention.value ?? localProblems.addTo([]);
   const controllers = controllerHealth(runtime);

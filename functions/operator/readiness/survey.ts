@@ -1,3 +1,4 @@
+import { allMachines } from "#adapters/inventory/port.ts";
 import type { Readiness } from "#adapters/operator/port.ts";
 import { type FleetPicture, type Guard, mapInSlices, type RuntimeContext } from "#events";
 import { type MachineFacts, shouldServe } from "../../shared/fleet/status.ts";
@@ -30,7 +31,7 @@ export const servesUnprotected = ({ facts, readiness }: Surveyed): boolean =>
 
 /** Predicts the recovery of every machine from the fleet picture. It asks no BMC. */
 export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[]> {
-  const machines = sources.ports.inventory.machines();
+  const machines = allMachines(sources.ports.inventory);
   const names = machines.map(({ name }) => name);
   const look = await viewFleet(sources, names);
   const factsOf = await readShownFacts(sources, look);

@@ -1,6 +1,6 @@
-import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
 import type { DownCard, Tile } from "#adapters/operator/port.ts";
 import { type AttentionEntry, cached, ignoreDeviceFailure, manualFenceOf, memoize, timeoutOn, withinOr } from "#events";
+import { findStuckPods } from "../../recovery/rules/stuck-pods.ts";
 import type { MachineFacts } from "../../shared/fleet/status.ts";
 import { readAdvice } from "../advice.ts";
 import type { FleetSources } from "../fleet-view.ts";
@@ -71,24 +71,11 @@ function createPodReader(machine: string, { ports, runtime: { clock } }: FleetSo
   let last: DownCard["pods"];
   const list = async (): Promise<void> => {
     const pods = await ports.cluster.podsWithOwners(machine, timeoutOn(clock, podsEveryMs)).catch(ignoreDeviceFailure);
-    last = pods && stuckPods(pods);
+    last = pods && shortList(findStuckPods(pods).map(({ name }) => name));
   };
   const refresh = cached(clock, () => withinOr(clock, podsWithinMs, list(), undefined), podsEveryMs);
   return async () => {
     await refresh();
     return last;
   };
-}
-
-/** An evicted pod stays Terminating until the fence, but a stateless replica is replaced at once. */
-const isReplaced = ({ controller, deleting, hasStorage }: OwnedPod): boolean =>
-  deleting === true && controller === "replicas" && !hasStorage;
-
-/** Pods with storage come first, because only a fence frees them. */
-function stuckPods(pods: readonly OwnedPod[]): DownCard["pods"] {
-  const names = pods
-    .filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !isReplaced(pod))
-    .sort((a, b) => Number(b.hasStorage) - Number(a.hasStorage))
-    .map(({ name, namespace }) => `${namespace}/${name}`);
-  return shortList(names);
 }

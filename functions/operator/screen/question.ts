@@ -7,6 +7,7 @@ import {
   isObject,
   isRepair,
   isSameJson,
+  nameToConfirm,
   personText,
   type RunSummary,
   waitsFor,
@@ -36,6 +37,7 @@ export function cardOf(
     machine: member?.name,
     // An approval request from an older version does not say whether it wipes a disk, so assume that it does.
     mustType: wipes === false ? undefined : (member?.name ?? site),
+    confirm: nameToConfirm(step, key),
     usualMs: drill && spec?.recovery && !isRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
     evidence: [...orderIn(journal), ...findingsOf(journal)],
     details: Object.keys(fields).length === 0 ? plan : wipeFirst(Object.fromEntries(rest), about.isBuiltin),

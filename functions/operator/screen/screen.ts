@@ -66,8 +66,11 @@ export function createScreen(sources: ScreenSources): ScreenApi {
         cause: (await operator.story?.(summary))?.cause.text,
       };
       if (!story.open) return { ...story, toCome: [] };
-      const { members } = await ports.capacity.fleet();
-      return { ...story, toCome: stepsToCome(summary.function, journal, members.get(summary.key), sources) };
+      const { hypervisors, members } = await ports.capacity.fleet();
+      return {
+        ...story,
+        toCome: stepsToCome(summary.function, journal, members.get(summary.key) ?? hypervisors?.get(summary.key), sources),
+      };
     },
     async findRuns(words) {
       const wanted = words.toLowerCase().split(/\s+/);

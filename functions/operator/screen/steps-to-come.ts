@@ -41,8 +41,8 @@ function stepsOf(name: string, journal: readonly Entry[], member: PreviewMember 
     member,
     request: started.event.data as PreviewRun["request"],
     journal: journal.filter((entry) => !isOfWake(entry)),
-    hasCluster: !ports.cluster.absent,
-    hasTalos: !ports.talos.absent,
+    hasCluster: !ports.cluster.absent && !member?.machine.hypervisor,
+    hasTalos: !ports.talos.absent && !member?.machine.hypervisor,
     bootsFromImage: () => member !== undefined && bootsFromImage(member.name, ports),
     isIndispensable: () => member !== undefined && isIndispensable(member.name, ports),
   });

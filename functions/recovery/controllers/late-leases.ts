@@ -17,6 +17,7 @@ import { lateMs, renewalMs } from "../../shared/rules/recovery/evidence.ts";
 import { earlyVerdict, longestSilenceMs } from "../../shared/rules/recovery/sightings.ts";
 import type { StormLimits } from "../../shared/rules/storms.ts";
 import { findCrowded } from "./crowded.ts";
+import { createLateVms, type ReadPower } from "./late-vms.ts";
 import { probeEveryMs, probeIntervalMs, probeNeeds, suspectOf } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";
@@ -50,6 +51,7 @@ export function lateLeasesController(options: {
   ports: Ports;
   evidence: FailoverEvidence;
   limits: StormLimits;
+  readPower: ReadPower;
   /** Called when leases have become late. */
   onLate?: (() => void) | undefined;
   /** Called when a probe has proven a machine off. */
@@ -68,6 +70,7 @@ export function lateLeasesController(options: {
   const probing = new Map<string, Probing>();
   /** Silences that ended without a change of the boot signal. If a new boot id follows, the silence was a kexec. */
   const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
+  const afterReadingVms = createLateVms(runtime, ports.inventory, options.readPower);
   let nodes: readonly NodeView[] = [];
   let isResumed = false;
   /** When the current pause ends, or 0 during a round. A lease of a shorter duration may become late before that. */
@@ -218,7 +221,8 @@ export function lateLeasesController(options: {
       pausesUntil = 0;
       const late = takeLate();
       if (late.length > 0) options.onLate?.();
-      if (late.length > 0) await suspect(late, round);
+      const suspects = await afterReadingVms(late, round);
+      if (suspects.length > 0) await suspect(suspects, round);
       startProbes(round);
       if (ended.size > 0) await noteKexecs();
       if (probing.size > 0) return Math.min(tickMs, probeEveryMs);

@@ -1,6 +1,6 @@
 import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
-import { humanDuration, type Incident, onDeviceFailure, type RuntimeContext, timeoutOn } from "#events";
-import { lostReplicasMs, noteDisplaced, readLostReplicas } from "../../shared/fleet/displaced.ts";
+import { humanDuration, type Incident, type RuntimeContext } from "#events";
+import { noteDisplaced, readLostPods } from "../../shared/fleet/displaced.ts";
 import { isDownInBlackout } from "../../shared/records/blackout.ts";
 
 /** What this process has last seen of a machine. */
@@ -32,10 +32,7 @@ export async function openIncident(
   { cluster, runtime: { clock, incidents, store } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
 ): Promise<Incident> {
   const { doubt, switchedAt = "" } = known;
-  const [pods, replicas] = await Promise.all([
-    cluster.pods(machine).catch(onDeviceFailure([])),
-    readLostReplicas(machine, cluster, timeoutOn(clock, lostReplicasMs)),
-  ]);
+  const { pods, replicas } = await readLostPods(machine, cluster);
   const now = clock.now();
   const silentMs = Math.round(clock.mono() - renewedAt);
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;

@@ -1,6 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import {
+  bucketCopy,
   createPause,
   createRuns,
   filterAsync,
@@ -24,8 +25,17 @@ import { disrupts, recovers } from "../../shared/rules/acts.ts";
 import { type Blackout, isInBlackout } from "../../shared/rules/blackout.ts";
 import { annotationText } from "../../shared/rules/holds.ts";
 import { lateMs } from "../../shared/rules/recovery/evidence.ts";
-import { failureTime, fleet, isBeyondMost, type Outage, type StormLimits, stormsIn } from "../../shared/rules/storms.ts";
-import { wakesOnly } from "../../shared/rules/ways.ts";
+import {
+  failureTime,
+  fleet,
+  isBeyondMost,
+  type Outage,
+  type StormLimits,
+  separateFailures,
+  stormsIn,
+  withFailedHost,
+} from "../../shared/rules/storms.ts";
+import { isVm, wakesOnly } from "../../shared/rules/ways.ts";
 
 /** What an outage is read from. */
 export type OutageSources = Pick<
@@ -123,15 +133,17 @@ const failedMs = 3_600_000;
 
 const hasJustFailed = ({ quarantine }: LedgerEntry, now: number): boolean => now - Date.parse(quarantine?.since ?? "") < failedMs;
 
-/** Adds when each lost machine failed. Nothing is read if so many are lost that their times do not matter. */
+/** Adds which lost machines share a failed host, and when each failed. The times are not read if so many are lost that they do not matter. */
 export async function withFailureTimes(
-  outage: Outage,
+  found: Outage,
   nodes: readonly NodeView[],
   sources: OutageSources,
   limits: StormLimits,
 ): Promise<Outage> {
-  if (isBeyondMost(outage.lost.length, limits)) return outage;
-  const { clock, incidents, ledger } = sources;
+  const { clock, incidents, ledger, picture } = sources;
+  const seen = found.lost.filter(isVm).length > 1 ? await bucketCopy(picture, "seen") : undefined;
+  const outage = seen ? withFailedHost(found, (name) => powerRecord.in(seen, name), clock.now()) : found;
+  if (isBeyondMost(separateFailures(outage, outage.lost).length, limits)) return outage;
   const unknownSince = new Map(nodes.filter(isUnknown).map(({ machine, readySince }) => [machine, readySince]));
   const justFailedAt = new Map<string, number>();
   const times = outage.lost.map(async ({ name }): Promise<[string, number | undefined]> => {
@@ -199,7 +211,7 @@ export async function readStorms(
   if (unknown.length + more < 2) return [];
   const { clock, inventory } = sources;
   const outage = await readCutOff(unknown, sources, limits);
-  if (isBeyondMost(outage.lost.length + more, limits)) return [fleet];
+  if (isBeyondMost(separateFailures(outage, outage.lost).length + more, limits)) return [fleet];
   const oneMoreAt = more === 1 ? clock.now() : undefined;
   const meant = [...outage.meant];
   const others = nodes.filter((node) => !isUnknown(node));

@@ -11,7 +11,7 @@ export function createWorkloadReader(cluster: Cluster, signal: AbortSignal): Wor
   const namespaces = new Map<string, Promise<Map<string, Replica[]>>>();
   let volumes: Promise<Map<string, ClaimedVolume>> | undefined;
   const list = async (namespace: string): Promise<Map<string, Replica[]>> =>
-    Map.groupBy(await cluster.replicaStates({ namespace }, signal), ({ workload }) => stableWorkload(workload));
+    Map.groupBy(await cluster.replicaStates(namespace, signal), ({ workload }) => stableWorkload(workload));
   return async ({ claims, workload }) => {
     const namespace = namespaceOf(workload);
     const listing = namespaces.get(namespace) ?? list(namespace);

@@ -1,10 +1,9 @@
 // The readings of a recovery that cannot cut the power. None of them waits for the timeout of a dead BMC.
-import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
 import type { PowerStatus, Powers } from "#adapters/power/port.ts";
 import { ifAnswered, raceAbort, withTimeout } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
-import { isMovedByTaint } from "../../shared/probes/evicted.ts";
 import { whatAnswersOn } from "../../shared/probes/mains.ts";
+import { findStuckPods } from "../rules/stuck-pods.ts";
 
 const briefMs = 5000;
 
@@ -19,14 +18,10 @@ export async function ifQuick<Result>(work: Promise<Result>, signal: AbortSignal
   }
 }
 
-/** Kubernetes replaces a stateless pod of a Deployment by itself, and never replaces a pod without an owner. */
-const waitsForFence = (pod: OwnedPod): boolean =>
-  isMovedByTaint(pod) && !hasEnded(pod) && (pod.hasStorage || (pod.controller !== "replicas" && pod.owner !== undefined));
-
 /** The pods that only a fence can free. If their pods were deleted by force, the volumes that are still attached are named instead. */
 export async function readStuckPods(machine: string, { cluster }: Ports, signal: AbortSignal): Promise<string[]> {
-  const pods = (await cluster.podsWithOwners(machine, signal)).filter(waitsForFence);
-  if (pods.length > 0) return pods.map(({ name, namespace }) => `${namespace}/${name}`).toSorted();
+  const pods = findStuckPods(await cluster.podsWithOwners(machine, signal)).filter(({ needsFence }) => needsFence);
+  if (pods.length > 0) return pods.map(({ name }) => name);
   return (await cluster.attachments(machine, signal, { exceptTolerating: true })).map((name) => `volume ${name}`).toSorted();
 }
 

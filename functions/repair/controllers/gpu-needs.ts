@@ -75,6 +75,16 @@ export function gpuNeedOf(
   return repair("its GPU faults have cleared", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
 }
 
+/** Standby power survives a power cycle through the BMC, and can keep a good card in its failed state. */
+function replacementAdvice({ faults, machine }: MachineGpus): string {
+  const tried = faults.findLast(({ ended }) => ended?.how === "given-up")?.repairs ?? [];
+  if (tried.some(({ how }) => how === "mains")) return "Send the report to the vendor and replace the card";
+  return [
+    `First remove all power: shut ${machine} down, unplug its power cords for 30 seconds, power it on and release the GPU`,
+    "If the fault returns, send the report to the vendor and replace the card",
+  ].join(". ");
+}
+
 /** Reports the machines with a GPU that is out of service. */
 export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Problem[]> {
   const aside = (await gpus.all()).filter((record) => setAside(record).length > 0);
@@ -93,7 +103,7 @@ export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "g
       what: `GPU ${names} of ${machine} is out of service: ${cards[0]?.lemon?.why}`,
       why: `${machine} accepts ${rest}. This lasts until you replace the card or release the GPU`,
       machines: [machine],
-      hands: "Send the report to the vendor and replace the card",
+      hands: replacementAdvice(record),
       commands: [lightsout("gpus report", machine), lightsout("gpus release", machine)],
       since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
     };

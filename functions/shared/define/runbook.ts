@@ -3,6 +3,7 @@ import { defaultBudget } from "../rules/budget.ts";
 import { type ActingTraits, defaultTraits, type FunctionWithTraits, type NonActingTraits, type RunbookId } from "../rules/traits.ts";
 import { askingOnce } from "./ask-once.ts";
 import { type defineFunction, type FunctionOptions, type Ports, portNames, specOf, type UnfinishedRunbook } from "./define.ts";
+import { portsFor, portsForRequest } from "./hypervisor-ports.ts";
 
 /** A runbook does not compile without its safety traits. */
 type ActsAndTraits =
@@ -29,10 +30,18 @@ type RunbookOptions<Data> = Omit<FunctionOptions<Data, Use>, "id" | "replaces" |
 
 /** Declares a built-in function: `defineFunction` with traits and all ports. */
 export function defineRunbook<Data>(options: RunbookOptions<Data>, handler: Handler<Data>): FunctionSpec {
-  const { id, traits, usesSiteBudget } = options;
-  const run: typeof handler = (context) => handler(context.step.self.isPlan ? { ...context, ports: askingOnce(context.ports) } : context);
+  const { id, ifInterrupted, traits, usesSiteBudget } = options;
+  const run: typeof handler = async (context) => {
+    const ports = portsForRequest(context.event.data, traits, context.ports);
+    return await handler({ ...context, ports: context.step.self.isPlan ? askingOnce(ports) : ports });
+  };
+  const finish = traits.acceptsHypervisor && ifInterrupted?.finish;
+  const finishing = finish && {
+    ...ifInterrupted,
+    finish: (open: UnfinishedRunbook) => finish({ ...open, ports: portsFor(open.machine, open.ports) }),
+  };
   // `withBudgets` replaces the default with the configured budget.
-  const declared = { ...options, uses, ...(usesSiteBudget && { limit: defaultBudget }) };
+  const declared = { ...options, uses, ...(finishing && { ifInterrupted: finishing }), ...(usesSiteBudget && { limit: defaultBudget }) };
   // `specOf` promises only the public ports. `createSiteWorker` passes the full `Ports`, which the compiler checks there.
   const spec = specOf<Data, Use>(declared as FunctionOptions<Data, Use>, run as never);
   const runbook: FunctionWithTraits = {

@@ -1,17 +1,17 @@
-import { type Cluster, type NodeView, type Replica, stableWorkload } from "#adapters/cluster/port.ts";
-import { type DisplacedWorkload, displacedRecord, type EventStore, isSameJson, onDeviceFailure } from "#events";
+import { type Cluster, type NodeView, type PodsAndReplicas, type Replica, stableWorkload } from "#adapters/cluster/port.ts";
+import { type DisplacedWorkload, displacedRecord, type EventStore, ignoreDeviceFailure, isSameJson } from "#events";
 
-/** The timeout for `readLostReplicas`, which must not hold up a recovery. */
-export const lostReplicasMs = 3000;
+/** The timeout for `readLostPods` before an eviction or a fence, which it must not hold up. */
+export const lostPodsMs = 3000;
 
-/** The replicas that were Ready on a lost machine. An application that was broken before is not the recovery's concern. */
-export async function readLostReplicas(
+/** The pods of a lost machine, and the replicas that were Ready. An application that was broken before is not the recovery's concern. */
+export async function readLostPods(
   machine: string,
-  cluster: Partial<Pick<Cluster, "replicaStates">>,
-  signal: AbortSignal,
-): Promise<Replica[]> {
-  const replicas = await cluster.replicaStates?.({ machine }, signal).catch(onDeviceFailure([]));
-  return replicas?.filter(({ wasReady }) => wasReady) ?? [];
+  cluster: Partial<Pick<Cluster, "podsAndReplicas">>,
+  signal?: AbortSignal,
+): Promise<PodsAndReplicas> {
+  const { pods = [], replicas = [] } = (await cluster.podsAndReplicas?.(machine, signal).catch(ignoreDeviceFailure)) ?? {};
+  return { pods, replicas: replicas.filter(({ wasReady }) => wasReady) };
 }
 
 export interface LostReplicas {

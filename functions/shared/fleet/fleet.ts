@@ -62,6 +62,8 @@ export interface Fleet {
   readonly load: Load | undefined;
   readonly displaced: readonly DisplacedPod[];
   readonly members: ReadonlyMap<string, Member>;
+  /** Only for display: hypervisors are no capacity. */
+  readonly hypervisors?: ReadonlyMap<string, Member>;
   readonly pools: ReadonlyMap<string, Pool>;
   readonly demands: ReadonlyMap<string, Demand>;
   readonly wakes: PlannedWakes;

@@ -2,7 +2,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import { builtinTypeOf, type Incident, isAsleep, isRecovery, type Storm } from "#events";
-import { failureTime, fleet, type Renewal, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { failureTime, fleet, type Renewal, type StormLimits, stormsIn, withFailedHost } from "../rules/storms.ts";
 import type { DisplacedPod, Member } from "./fleet.ts";
 
 /** The facts about machine failures that `Member` does not include. */
@@ -10,6 +10,7 @@ export interface Losses {
   incidentOf(machine: string): Incident | undefined;
   renewalOf(machine: string): Renewal | undefined;
   isHeld(machine: Machine): boolean;
+  readonly now: number;
   readonly storms: readonly Storm[];
   /** If `undefined`, only the stored `storms` count as mass failures. */
   readonly limits: StormLimits | undefined;
@@ -33,7 +34,9 @@ export function findLost(members: readonly Member[], losses: Losses): Member[] {
   const timeOf = ({ entry, name }: Member): number | undefined =>
     failureTime({ renewal: losses.renewalOf(name), incident: losses.incidentOf(name), switchedAt: entry.switched?.at });
   const failedAt = new Map(silent.map((member) => [member.name, timeOf(member)]));
-  const outage = { meant: meant.map(({ machine }) => machine), lost: silent.map(({ machine }) => machine), failedAt };
+  const counted = { meant: meant.map(({ machine }) => machine), lost: silent.map(({ machine }) => machine), failedAt };
+  const powers = new Map(silent.map(({ name, power }) => [name, power]));
+  const outage = withFailedHost(counted, (name) => powers.get(name), losses.now);
   const groups = new Set([...storms.map(({ group }) => group), ...(limits ? stormsIn(outage, limits) : [])]);
   return lost.filter(({ machine }) => ![fleet, ...machine.domains].some((group) => groups.has(group)));
 }

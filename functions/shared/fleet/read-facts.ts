@@ -21,6 +21,7 @@ import {
 } from "#events";
 import { baselineRecord } from "../records/baseline.ts";
 import { healthRecord } from "../records/diagnosis.ts";
+import { reachRecord } from "../records/reach.ts";
 import { repairRecord } from "../records/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
@@ -92,7 +93,7 @@ export async function readFacts(
       asked: isAttested ? "off" : undefined,
       // The stored reading of a silent BMC says off once the machine is attested.
       isAttested: Boolean(isAttested) || (attested.has(name) && power?.state === "off"),
-      cluster,
+      cluster: machine.hypervisor ? "none" : cluster,
       node,
       load: load?.nodes.get(machine.node),
       incident: incident?.state === "open" ? incident : undefined,
@@ -103,8 +104,9 @@ export async function readFacts(
       gpus: machine.gpus > 0 ? gpusRecord.in(seen, name) : undefined,
       baseline: baselineRecord.in(seen, name),
       repairs: repairRecord.in(seen, name),
-      hasTalos: !ports.talos.absent,
+      hasTalos: !ports.talos.absent && !machine.hypervisor,
       health,
+      outOfReach: ports.talos.absent ? undefined : reachRecord.in(seen, name),
       restraint: health?.trouble && restraintOn(machine),
     };
   };

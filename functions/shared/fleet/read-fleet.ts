@@ -1,5 +1,5 @@
 import { gpuFaultValue, isGpuResource, noGpuPods } from "#adapters/cluster/port.ts";
-import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import { hypervisorsIn, type Inventory, type Machine } from "#adapters/inventory/port.ts";
 import type { Scheduling, Template } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
@@ -79,7 +79,18 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
   const lost = findLost([...members.values()], losses);
   // A repair displaces no pods before it drains, so its machine only stops counting as capacity.
   for (const member of [...lost, ...members.values().filter(isUnderRepair)]) Object.assign(member, { isLost: true });
-  return { now, load, displaced: displacedFrom(lost, load, losses), members, pools: poolsOf(members, policy, site), demands, wakes, open };
+  const hypervisors = new Map(hypervisorsIn(inventory).map((machine) => [machine.name, memberOf(machine, undefined, site)]));
+  return {
+    now,
+    load,
+    displaced: displacedFrom(lost, load, losses),
+    members,
+    hypervisors,
+    pools: poolsOf(members, policy, site),
+    demands,
+    wakes,
+    open,
+  };
 }
 
 async function readLosses({ ports, runtime, storm }: ScalingSources, { holds, now, settings }: Site): Promise<Losses> {
@@ -92,6 +103,7 @@ async function readLosses({ ports, runtime, storm }: ScalingSources, { holds, no
       holdsCovering(holds, machine).length > 0 || annotationText(settingsOf(machine, settings).nodeHold, now) !== undefined,
     storms: await createStorms(await picture.read()).all(),
     limits: storm,
+    now,
     late: ports.history?.evidence.late,
   };
 }

@@ -18,10 +18,13 @@ import {
   openFaults,
   type PowerSeen,
   type RunSummary,
+  silentHostOf,
+  vmFenceText,
 } from "#events";
 import { diagnose } from "../rules/diagnosis/diagnosis.ts";
 import type { HealthRecord, Symptoms } from "../rules/diagnosis/facts.ts";
 import { judgeFault, needsRepair } from "../rules/gpus/gpu-verdict.ts";
+import type { OutOfReach } from "../rules/recovery/preconditions.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
@@ -47,6 +50,7 @@ export interface MachineFacts extends Pick<Symptoms, "baseline" | "isAttested" |
   readonly gpus: MachineGpus | undefined;
   /** The stored record of the machine's health problems. */
   readonly health?: HealthRecord | undefined;
+  readonly outOfReach?: OutOfReach | undefined;
   /** Set during a freeze, or while the machine's trust is `observe`. */
   readonly restraint?: "frozen" | "observed" | undefined;
 }
@@ -95,7 +99,9 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
   };
 }
 
-function manualStepOf({ incident, isAttested, machine: { name } }: MachineFacts): string | undefined {
+function manualStepOf({ incident, isAttested, machine: { name }, power }: MachineFacts): string | undefined {
+  const host = silentHostOf(power);
+  if (incident?.manualFence && host) return vmFenceText(name, host.machine ?? host.name, incident.manualFence.stage);
   if (incident?.manualFence) return manualFenceText(name, incident.manualFence).manual;
   return isAttested ? leaveOffText(name) : undefined;
 }

@@ -6,13 +6,19 @@ import type { Preview } from "../rules/preview.ts";
 import { titleOf } from "../titles/mod.ts";
 import { bmcVerbs, remainingActs } from "./acts.ts";
 import { backInService, generalPreview, outOfService, uncordonOnce, untilReady, wakeIfAsleep } from "./general.ts";
-import { act, actWords } from "./words.ts";
+import { act, actWords, look } from "./words.ts";
 
 /** For a run that brings a machine into service that is new, or that another run has cordoned. */
 export const previewStart: Preview = (run) => generalPreview(run, { ending: backInService(run) });
 
 export const previewPowerOff: Preview = (run) =>
   generalPreview(run, { drains: !run.request.hard, except: run.request.fence ? [] : ["taint-out-of-service"] });
+
+export const previewHypervisorLost: Preview = (run) => [
+  ...remainingActs(run, {}),
+  act("Power on each machine that it carries, if needed"),
+  look("Verify each when the Kubernetes API responds"),
+];
 
 export const previewWake: Preview = (run) =>
   generalPreview(run, { ending: [...untilReady(run), ...uncordonOnce(run), ...remainingActs(run, { only: ["approve-serving"] })] });

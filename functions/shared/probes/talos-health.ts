@@ -62,6 +62,18 @@ export async function readAnywhere(
   return await Promise.any([undefined, ...others].map(readAt)).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
 }
 
+/** Whether nothing answers on the Talos port, at any address of the machine. */
+export async function isTalosSilent(
+  machine: Machine,
+  node: NodeView | undefined,
+  all: PublicPorts["talos"],
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const addresses = [undefined, ...(otherAddresses(machine, node) ?? [])];
+  const found = await Promise.all(addresses.map((address) => all.of(machine.name, address).presence(signal)));
+  return found.every(({ is }) => is === "silent");
+}
+
 /** Whether Talos is back after a restart, and what was seen. */
 export type TalosVerdict = { readonly isBack: boolean; readonly seen: string };
 

@@ -37,7 +37,7 @@ export function whyLapsed(
   const isForced = needsForcedDrill(machine, drill);
   if (drill.voided) return `its mainboard was replaced after its drill: lightsout drill ${name}${isForced ? " --force-off" : ""}`;
   if (isForced) return `a drill could not force it off: lightsout drill ${name} --force-off`;
-  if (drill.withoutCluster && hasCluster)
+  if (drill.withoutCluster && hasCluster && !machine.hypervisor)
     return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;
   const unproven = isCutByOutlets(machine) ? whyUnproven(machine, drill) : undefined;

@@ -140,6 +140,9 @@ export const powerOnQuestion = "bring it back";
 export const manualFencePrefix = "manual fence ";
 /** The step in which a recovery waits for an operator to start a machine after a manual fence. */
 export const plugInWait = "wait until it is plugged in";
+/** The step in which the recovery of a fenced VM waits for its host. */
+export const hostWait = "its host is back";
+
 /** The step in which a recovery leaves a machine off after a blackout. */
 export const coldStartWait = "the site lost power: waiting for lightsout cold-start";
 

@@ -1,4 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
+import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
 import { shellWord } from "#events";
 
 /** A key of lightsout.yaml that an installation needs. */
@@ -28,3 +29,6 @@ export function missingSettings({ name, role }: Pick<Machine, "name" | "role">, 
   };
   return (Object.keys(fixes) as Setting[]).filter((key) => !has[key]).map((key) => ({ key, fix: fixes[key] }));
 }
+
+/** A boot mirror is a valid configuration. But an installation is approved for one disk, and Talos would write to all disks of the mirror. */
+export const blocksInstall = ({ code, level }: ConfigProblem): boolean => level === "error" || code === "boot-mirror";

@@ -48,12 +48,12 @@ const alwaysTakesOver = ({ traits }: Rival, holder: Rival): boolean =>
 const answered: Partial<Record<Rival["function"], Ids>> = {
   "power-off": [],
   "power-on": ["power-cycle", "drill"],
-  "power-cycle": ["node-lost", "recover", "control-plane-lost", "drill", "machine-reboot"],
+  "power-cycle": ["node-lost", "recover", "control-plane-lost", "hypervisor-lost", "drill", "machine-reboot"],
 };
 
 const recoveries: Ids = ["node-lost", "recover"];
-/** Runbooks that power-cycle a machine for another purpose: to revive a BMC, to end a reboot that hangs, or to restore quorum. */
-const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply", "control-plane-lost"];
+/** Runbooks that power-cycle a machine for another purpose: to revive a BMC, to end a reboot that hangs, or to restore quorum or VMs. */
+const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply", "control-plane-lost", "hypervisor-lost"];
 
 /** The precedence among the runs of these functions. */
 export function createPrecedence(functions: readonly FunctionSpec[]): Precedence {
@@ -250,7 +250,7 @@ const waitsForRestartedBmc = ({ entries }: Rival): boolean =>
  */
 function waitsForBmc({ entries, function: name }: Rival): boolean {
   if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
-  return (name in answered || isOneOf(name, "drill", "wake", "sleep", "control-plane-lost")) && isHeldUp(entries);
+  return (name in answered || isOneOf(name, "drill", "wake", "sleep", "control-plane-lost", "hypervisor-lost")) && isHeldUp(entries);
 }
 
 /**

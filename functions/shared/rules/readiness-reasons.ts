@@ -47,6 +47,7 @@ export const reasons = {
   // The site's layout
   "no-cluster": chosen,
   "no-node": chosen,
+  hypervisor: chosen,
   "no-function": chosen,
   "no-etcd-access": chosen,
   "few-control-planes": chosen,
@@ -61,6 +62,8 @@ export const reasons = {
   // Outages and work in progress
   lost: wait(30, "elsewhere"),
   again: wait(30, "elsewhere"),
+  // A machine that has failed repeatedly needs six hours to count as healthy.
+  "again/repair": wait(7 * 60, "elsewhere"),
   burst: wait(30, "elsewhere"),
   storm: wait(30, "elsewhere"),
   battery: wait(15, "elsewhere"),
@@ -100,6 +103,12 @@ export const reasons = {
   "no-address": fault({
     what: "cannot be recovered: no address is known, so Lightsout cannot check for signs of life",
     hands: "Set the machine's address in lightsout.yaml",
+  }),
+  // The silence has already lasted five minutes when it is recorded.
+  "out-of-reach": fault({
+    what: "cannot be reached by Lightsout, so planned restarts are refused and a recovery may need approval",
+    hands: "Allow Lightsout's address on TCP ports 50000 and 10250 in the firewall, or add a route or a tunnel",
+    afterMs: 0,
   }),
   repeat: fault({
     what: "will not be recovered without approval for up to a day: the same workload ran on several failed machines",
@@ -145,7 +154,17 @@ export const reasons = {
 export type ReasonKey = keyof typeof reasons;
 
 /** The guards that never object to the recovery of a serving machine. If one does, that is a fault. */
-type Uninvolved = "fence" | "gpu-storm" | "sick-storm" | "turns" | "capacity" | "storage" | "watts" | "quorum-loss";
+type Uninvolved =
+  | "fence"
+  | "fenced-guests"
+  | "gpu-storm"
+  | "sick-storm"
+  | "turns"
+  | "hypervisor-turns"
+  | "capacity"
+  | "storage"
+  | "watts"
+  | "quorum-loss";
 
 /** A guard needs one of these names, so that none can be added without a class. */
 export type GuardName = ReasonKey | Uninvolved;

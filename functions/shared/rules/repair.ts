@@ -26,6 +26,8 @@ export interface RepairRecord {
 export const attemptsFor = (record: RepairRecord | undefined, cause: string): readonly Attempt[] =>
   record?.cause === cause ? record.attempts : [];
 
+export const isOwnPowerCycle = ({ byOther, level }: Attempt): boolean => level === "power-cycle" && !byOther;
+
 /** Whether `repair` lets Lightsout use this level on the machine without asking. */
 export const allowsRepair = ({ repair }: Pick<Machine, "repair">, level: RepairLevel): boolean =>
   repair !== undefined && repairLevels.indexOf(repair) >= repairLevels.indexOf(level);

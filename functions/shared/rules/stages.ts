@@ -8,12 +8,14 @@ export interface Stage {
 }
 
 /**
- * The order in which a site comes back: the listed pools in their order, then the other control planes, then the other workers. After the
+ * The order in which a site comes back: hypervisors, the listed pools in order, the other control planes, the other workers. After the
  * stage with the last control planes, etcd must serve before the next stage starts.
  */
-export function stagesOf(machines: readonly Pick<Machine, "name" | "pool" | "role">[], pools: readonly string[]): Stage[] {
+export function stagesOf(all: readonly Pick<Machine, "hypervisor" | "name" | "pool" | "role">[], pools: readonly string[]): Stage[] {
+  const machines = all.filter(({ hypervisor }) => !hypervisor);
   const others = machines.filter(({ pool }) => !pools.includes(pool));
   const groups = [
+    { name: "hypervisors", group: all.filter(({ hypervisor }) => hypervisor) },
     ...pools.map((pool) => ({ name: `pool ${pool}`, group: machines.filter((machine) => machine.pool === pool) })),
     { name: "control planes", group: others.filter(({ role }) => role === "control-plane") },
     { name: "workers", group: others.filter(({ role }) => role === "worker") },

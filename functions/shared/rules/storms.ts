@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Incident, Storm } from "#events";
+import { type Incident, minuteMs, type PowerSeen, type Storm, silentHostOf } from "#events";
 
 /**
  * Which of the machines that should be on are lost now. Machines that are held, quarantined or meant to be off are in neither list, except
@@ -10,6 +10,34 @@ export interface Outage {
   readonly lost: readonly Machine[];
   /** When each lost machine failed, in wall clock milliseconds. A machine without a time counts as failed together with any other. */
   readonly failedAt?: ReadonlyMap<string, number | undefined>;
+  /** The lost VMs of one failed host, which count as one failure. */
+  readonly onFailedHost?: ReadonlySet<string>;
+}
+
+/** For this long after a VM can be read again, the failure of its host explains why it does not serve yet. */
+const guestStartMs = 5 * minuteMs;
+
+/** The id of the host whose failure explains why a VM is lost. A host that answers explains nothing, because its bridge may be broken. */
+export function failedHostOf(seen: PowerSeen | undefined, now: number): string | undefined {
+  const { endedAt = "", id } = seen?.hostOutage ?? {};
+  return silentHostOf(seen)?.id ?? (Math.abs(now - Date.parse(endedAt)) < guestStartMs ? id : undefined);
+}
+
+/** Adds `onFailedHost`. If several hosts are silent, the network is the likely cause, so each of their VMs counts. */
+export function withFailedHost(outage: Outage, powerOf: (machine: string) => PowerSeen | undefined, now: number): Outage {
+  const names = outage.lost.map(({ name }) => name);
+  const byHost = Map.groupBy(names, (name) => failedHostOf(powerOf(name), now));
+  byHost.delete(undefined);
+  const [guests] = byHost.values();
+  return byHost.size === 1 ? { ...outage, onFailedHost: new Set(guests) } : outage;
+}
+
+/** One machine for each failure. The VM that failed last stands for its host, because the others may have failed before the host. */
+export function separateFailures({ failedAt, onFailedHost }: Outage, lost: readonly Machine[]): readonly Machine[] {
+  if (!onFailedHost) return lost;
+  const { guests = [], others = [] } = Object.groupBy(lost, ({ name }) => (onFailedHost.has(name) ? "guests" : "others"));
+  const timeOf = ({ name }: Machine): number => failedAt?.get(name) ?? Number.MAX_SAFE_INTEGER;
+  return [...others, ...guests.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(-1)];
 }
 
 /** The last renewal of a lease, in wall clock milliseconds. Unless it `wasSeen`, it may have been earlier. */
@@ -119,13 +147,16 @@ export function lostTogetherIn(group: string, { failedAt, lost }: Outage, limits
  *
  * @param oneMoreAt judges each group as if it lost one more machine at this time
  */
-export function stormsIn({ failedAt, lost, meant }: Outage, limits: Limits, oneMoreAt?: number): readonly string[] {
+export function stormsIn(outage: Outage, limits: Limits, oneMoreAt?: number): readonly string[] {
+  const { failedAt, lost, meant } = outage;
   const more = oneMoreAt === undefined ? [] : [{ at: oneMoreAt }];
   // One lost machine is always allowed.
   if (lost.length + more.length < 2) return [];
   const sizes = countByGroup(meant);
-  const failures = lost.flatMap(({ domains, name }) => [fleet, ...domains].map((group) => ({ group, at: failedAt?.get(name) })));
-  return [...Map.groupBy(failures, ({ group }) => group)].flatMap(([group, inGroup]) => {
+  const memberships = lost.flatMap((machine) => [fleet, ...machine.domains].map((group) => ({ group, machine })));
+  return [...Map.groupBy(memberships, ({ group }) => group)].flatMap(([group, members]) => {
+    const machines = members.map(({ machine }) => machine);
+    const inGroup = separateFailures(outage, machines).map(({ name }) => ({ at: failedAt?.get(name) }));
     if (group === fleet && isBeyondMost(inGroup.length + more.length, limits)) return group;
     return lostTogether([...inGroup, ...more], limits.windowMs).length > maxLost(group, sizes.get(group) ?? 0, limits) ? group : [];
   });

@@ -86,3 +86,6 @@ function mainsWay(mains: NonNullable<Machine["mains"]>, { outletsProven, startsW
 /** Whether the machine's BMC or outlets can confirm that it is off, as a fence requires. */
 export const canProveOff = (machine: Machine): boolean =>
   (machine.bmc !== undefined && machine.bmc.can?.includes("prove-off") !== false) || (machine.mains !== undefined && !lacksMeter(machine));
+
+/** Whether the machine is a VM whose host Lightsout can read. */
+export const isVm = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.kind === "proxmox";

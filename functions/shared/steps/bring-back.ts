@@ -8,6 +8,7 @@ import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
 import { checkRecovered, uncordonWhenBack } from "./checks.ts";
 import { finishFence } from "./fence.ts";
+import { startGuests } from "./guests.ts";
 import { cutMains } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
 import { shutdownTime } from "./switch-off.ts";
@@ -88,7 +89,7 @@ export async function completeCut({ acts, machine, ports, step }: RestartPorts):
 export async function bringBack(run: RestartPorts): Promise<string | undefined> {
   const { acts, entries, machine, ports, step } = run;
   const whileOff = await switchBackOn(run);
-  if (ports.cluster.absent) return await proveAlive(machine, whileOff, step, ports);
+  if (ports.cluster.absent) return await startGuests(machine, await proveAlive(machine, whileOff, step, ports), step, ports);
   await untilTheClusterAnswers(step, ports);
   // A machine that was only powered on may have resumed from suspend, so its boot id need not change.
   const bootBefore = acts.some(({ verb }) => takingDown.includes(verb)) ? bootIdIn(entries) : null;

@@ -1,3 +1,4 @@
+import { allMachines } from "#adapters/inventory/port.ts";
 import { counted, DeviceError, explain, filterAsync, listed, plural, UnsupportedError } from "#events";
 import type { Ports } from "../define/define.ts";
 import { stagesOf } from "../rules/stages.ts";
@@ -26,7 +27,7 @@ export type ColdPlan = {
 
 /** Finds the machines that are off and may be powered on, in the order in which they are started. */
 export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<ColdPlan> {
-  const machines = ports.inventory.machines();
+  const machines = allMachines(ports.inventory);
   const found = new Map(await Promise.all(machines.map(async ({ name }) => [name, await stateOf(name, ports, signal)] as const)));
   const isOff = (name: string) => found.get(name)?.is === "off";
   const asleep = new Set(await filterAsync([...found.keys()].filter(isOff), async (name) => (await sleepNow(name, ports)) !== null));

@@ -144,7 +144,8 @@ type Progress = { readonly settled: boolean; readonly seen: string };
 async function progressOf(machine: string, step: Step, ports: Ports, signal: AbortSignal): Promise<Progress> {
   const ended = await ports.childRuns.ended(step.self.run, childOf(machine), powerOnRequested);
   if (ended && ended.status !== "ok") return { settled: true, seen: `${ended.status}: ${ended.reason}` };
-  if (ended && ports.cluster.absent && !hasNoProofOfBoot(machine, ports)) return { settled: true, seen: `${ended.reason}` };
+  const hasNoNode = ports.cluster.absent || ports.inventory.machine(machine).hypervisor;
+  if (ended && hasNoNode && !hasNoProofOfBoot(machine, ports)) return { settled: true, seen: `${ended.reason}` };
   const parked = ended ? undefined : await whyParked(machine, ports);
   if (parked !== undefined) return { settled: true, seen: parked };
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);

@@ -16,6 +16,7 @@ import {
   whyNotReplayed,
 } from "#events";
 import type { Ports } from "../define/define.ts";
+import { portsFor } from "../define/hypervisor-ports.ts";
 import { askBmc } from "../probes/mains.ts";
 import { isRunbook, traitsOf } from "../rules/traits.ts";
 import { clearNextStart } from "./boot.ts";
@@ -185,7 +186,7 @@ async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
   if (spec.acts.length === 0 || spec.aim === "off") return;
   await clearNextStart(machine, step, ports);
   const isMarked = step.self.marks.some((kind) => kind === "cordon" || kind === "out-of-service-taint");
-  const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !ports.cluster.absent;
+  const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !portsFor(machine, ports).cluster.absent;
   if (isMarked || mayHaveCordoned) {
     await proveReturned(machine, step, ports, null);
     // A journal that was restored from a backup lacks a cordon that was set after the backup, but the Node names the run that set it.

@@ -1,6 +1,6 @@
 import type { PodRemoval } from "#adapters/cluster/port.ts";
 import { type Duration, explain, ignoreDeviceFailure, onDeviceFailure, type Permit, type Step, TerminalError, withTimeout } from "#events";
-import { lostReplicasMs, readLostReplicas } from "../fleet/displaced.ts";
+import { lostPodsMs, readLostPods } from "../fleet/displaced.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
@@ -117,9 +117,9 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
       : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
   },
   async perform(permit: Permit): Promise<string> {
-    const [node, replicas] = await Promise.all([
+    const [node, { replicas }] = await Promise.all([
       ports.cluster.node(machine, permit.signal),
-      readLostReplicas(machine, ports.cluster, withTimeout(permit.signal, lostReplicasMs)),
+      readLostPods(machine, ports.cluster, withTimeout(permit.signal, lostPodsMs)),
     ]);
     const answer = await ports.cluster.taintOutOfService(machine, permit, async () => {
       await mustBeOffAndUnreported(machine, ports, permit.signal);

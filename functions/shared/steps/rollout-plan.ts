@@ -141,7 +141,7 @@ async function limitsOf(machines: readonly Machine[], { policy, storage }: Ports
   });
   if (limits.length === 0) return undefined;
   // Ceph and Longhorn tolerate only one missing machine at a time. For storage that Lightsout cannot check, the site's own limit decides.
-  const { none, unchecked } = await storage.health(signal);
+  const { none, unchecked } = await storage.health(signal, { isFresh: false });
   return none || unchecked ? Object.fromEntries(limits) : undefined;
 }
 

@@ -186,7 +186,7 @@ const roles = ["os:admin", "os:operator"];
 /** Returns `Talos` if Talos responds and would accept a shutdown request with our certificate, or else `BMC`. */
 export async function channelOf(machine: string, { talos }: Ports, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   try {
-    if (!talos.credential().roles.some((role) => roles.includes(role))) return "BMC";
+    if (talos.absent || !talos.credential().roles.some((role) => roles.includes(role))) return "BMC";
     return (await talos.of(machine).presence(signal)).is === "ours" ? "Talos" : "BMC";
   } catch (error) {
     // Talos is not configured, or the machine's address is not known.

@@ -1,7 +1,7 @@
-import { explain, type Step, TerminalError } from "#events";
+import { explain, minuteMs, type Step, TerminalError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { judgeTalos, readAnywhere, type TalosVerdict } from "../probes/talos-health.ts";
+import { isTalosSilent, judgeTalos, readAnywhere, type TalosVerdict } from "../probes/talos-health.ts";
 import { talosFaultSuffix } from "../rules/journals.ts";
 import { misconfigurationOf } from "../rules/talos-health.ts";
 
@@ -10,6 +10,27 @@ export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Part
 
 export const hasTalosAccess = (ports: TalosHealthPorts): ports is TalosHealthPorts & Pick<PublicPorts, "talos"> =>
   ports.talos !== undefined && !ports.talos.absent;
+
+/**
+ * Says that Talos is not checked, if it was out of reach before this run was requested and still is. A silence that began later may be the
+ * run's own doing, such as a configuration that closes the firewall, and must fail the verification.
+ */
+export async function whyTalosIsUnchecked(
+  machine: string,
+  step: Step,
+  ports: TalosHealthPorts,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (!hasTalosAccess(ports)) return undefined;
+  const { cluster, history, inventory, talos } = ports;
+  const record = await history?.outOfReach?.(machine);
+  if (!history || !record) return undefined;
+  const requestAgeMs = (await history.eventAgo?.(step.self.position)) ?? Number.POSITIVE_INFINITY;
+  // The minute allows for the clock of another Lightsout instance.
+  if (history.now() - record.since < requestAgeMs + minuteMs) return undefined;
+  const isSilent = await isTalosSilent(inventory.machine(machine), await cluster.node(machine, signal), talos, signal);
+  return isSilent ? "Talos was not checked, because Lightsout cannot reach it" : undefined;
+}
 
 /**
  * Waits until Talos has reached the stage `running` and, on a control plane, its etcd member is healthy. Call it when the Node is Ready and
@@ -21,6 +42,8 @@ export async function requireTalosRunning(machine: string, step: Step, ports: Ta
   if (!hasTalosAccess(ports)) return;
   const isRunning = async (signal: AbortSignal): Promise<string> => {
     const { isBack, seen } = await judgeTalos(machine, ports, signal);
+    const unchecked = isBack ? undefined : await whyTalosIsUnchecked(machine, step, ports, signal);
+    if (unchecked !== undefined) return unchecked;
     // Run listings show the message of this error as the reason for the wait.
     if (!isBack) throw new Error(seen);
     // The next examination also replaces an outdated diagnosis, so a store that fails here must not fail the verification.

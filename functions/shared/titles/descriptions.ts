@@ -29,6 +29,7 @@ export const runbookDescriptions: Readonly<Record<RunbookId, string>> = {
   "gpu-release": "Returns a machine's GPUs to service on request.",
   "gpu-repair": "Repairs a faulty GPU with increasingly thorough restarts.",
   "gpu-repair-now": "Repairs a faulty GPU on request.",
+  "hypervisor-lost": "Power-cycles an unresponsive hypervisor after approval, and starts its VMs.",
   install: "Installs Talos on a new machine.",
   "kubernetes-upgrade": "Upgrades Kubernetes, one component and one machine at a time.",
   "late-return": "Returns a machine to service that came back after its recovery had ended.",

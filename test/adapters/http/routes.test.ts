@@ -223,6 +223,12 @@ describe("machines, holds, freeze", () => {
 });
 
 describe("health", () => {
+  it("is not ready if the store never answers", async () => {
+    const { send, operator } = createRig();
+    operator.health = () => new Promise(() => undefined);
+    expect(await send("GET", "/readyz")).toMatchObject({ status: 503, body: { ready: false } });
+  });
+
   it("is 503 with the reason if something is wrong; ready means that the store accepts events", async () => {
     const { send, operator } = createRig();
     expect(await send("GET", "/healthz")).toMatchObject({ status: 200, body: { ok: true, site: "test", store: { detail: "memory" } } });

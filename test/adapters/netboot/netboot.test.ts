@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createAssets, createClientCheck, createNetboot } from "#adapters/netboot/mod.ts";
 import { createMemoryStore } from "#events";
+import { runIpxe } from "#test/lab/ipxe.ts";
 import { createRig, gpu02, profile, temporaryFolder } from "./rig.ts";
 
 const who = `uuid=${gpu02.uuid}&mac=3c-ec-ef-12-34-56&serial=SN-GPU-02`;
@@ -18,10 +19,18 @@ describe("the boot server", () => {
     expect((await script(who)).replaceAll(/Z3B1LTAy\.[\w-]{32}/g, "TOKEN")).toMatchInlineSnapshot(`
       "#!ipxe
       echo Lightsout: gpu-02 boots Talos to install
+      set attempts:int32 0
+      :load
       imgfree
-      kernel http://boot.example:7481/boot/TOKEN/kernel-amd64 initrd=initramfs-amd64.xz talos.platform=metal slab_nomerge pti=on talos.config=http://boot.example:7481/config/TOKEN || goto disk
-      initrd http://boot.example:7481/boot/TOKEN/initramfs-amd64.xz || goto disk
-      boot || goto disk
+      kernel http://boot.example:7481/boot/TOKEN/kernel-amd64 initrd=initramfs-amd64.xz talos.platform=metal slab_nomerge pti=on talos.config=http://boot.example:7481/config/TOKEN || goto retry
+      initrd http://boot.example:7481/boot/TOKEN/initramfs-amd64.xz || goto retry
+      boot ||
+      goto disk
+      :retry
+      inc attempts || goto disk
+      iseq \${attempts} 13 && goto disk ||
+      sleep 5 || goto disk
+      goto load
       :disk
       iseq \${platform} efi && goto efi ||
       exit
@@ -29,6 +38,27 @@ describe("the boot server", () => {
       exit 1
       "
     `);
+  });
+
+  it.for([
+    ["kernel-amd64", 60_000, "boot"],
+    ["initramfs-amd64.xz", 60_000, "boot"],
+    ["initramfs-amd64.xz", Number.POSITIVE_INFINITY, "leave"],
+  ] as const)("retries %s for a minute: an outage of %d ms ends with %s", async ([file, outageMs, is]) => {
+    const { arm, script } = await createRig();
+    await arm();
+    const text = Buffer.from(await script(who));
+    let waitedMs = 0;
+    const end = await runIpxe("script", {
+      settings: {},
+      get: async (url) => (url.endsWith(file) && waitedMs < outageMs ? undefined : text),
+      isKernel: () => true,
+      say: () => undefined,
+      async sleep(ms) {
+        waitedMs += ms;
+      },
+    });
+    expect([end.is, waitedMs]).toEqual([is, 60_000]);
   });
 
   it("sets the wipe argument in one boot only", async () => {

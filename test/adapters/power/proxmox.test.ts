@@ -106,6 +106,51 @@ describe("nodes", () => {
   });
 });
 
+describe("hosts", () => {
+  test("the placement is read anew each time, and knows the quorum only with Sys.Audit", async () => {
+    const { power, proxmox, vm } = await rig();
+    expect(await power.placement()).toEqual({ host: (await power.state()).host, hostState: "online" });
+    proxmox.rights.add("Sys.Audit");
+    proxmox.down.add("pve2");
+    Object.assign(vm, { node: "pve2", lock: "migrate", ha: "started" });
+    expect(await power.placement()).toMatchObject({
+      host: { name: "pve2" },
+      hostState: "offline",
+      isQuorate: true,
+      lock: "migrate",
+      ha: "started",
+    });
+  });
+
+  test("a VM is busy while Proxmox has no quorum", async () => {
+    const { power, proxmox, vm } = await rig();
+    vm.node = "pve0";
+    proxmox.rights.add("Sys.Audit");
+    proxmox.down.add("pve1").add("pve2");
+    expect((await power.activity()).busy).toContain("no quorum");
+  });
+
+  test("a host's guests include those that are not declared, but no templates", async () => {
+    const { power } = await rig();
+    const { guests } = (await power.hosts()).hosts.find(({ host }) => host.name === "pve1");
+    expect(guests.map(({ machine, vmid }) => machine ?? vmid)).toEqual(["w1", 9001]);
+  });
+
+  test("a VM whose address is dead is stopped through the address of another VM", async () => {
+    const { clock, host, proxmox, skip, vm } = await rig("on", { count: 2 });
+    const own = await proxmox.listenOn("pve1");
+    const bmc = { kind: "proxmox", address: "127.0.0.1", user: login.user, password: secret };
+    const machines = { w1: { bmc: { ...bmc, port: own.port, vmid: 100 } }, w2: { bmc: { ...bmc, port: proxmox.port, vmid: 101 } } };
+    const powers = configured(machines, { clock, password: login.password });
+    expect((await powers.of("w1").state()).host).toEqual((await powers.of("w2").state()).host);
+    vm.node = "pve2";
+    proxmox.down.add("pve1");
+    skip(5000);
+    await powers.of("w1").off(permitFor("force-off"), "hard");
+    await eventually(() => expect(host.power()).toBe("off"));
+  });
+});
+
 describe("states", () => {
   test.each([
     ["on", { lock: "backup" }, { state: "on" }, "locked it (backup)"],
@@ -119,7 +164,7 @@ describe("states", () => {
   ] as const)("a VM that is %s with %j reads %j", async (state, set, reading, busy) => {
     const { power, vm } = await rig(state);
     Object.assign(vm, set);
-    expect(await power.state()).toEqual({ ...reading, raw: expect.any(String) });
+    expect(await power.state()).toEqual({ ...reading, raw: expect.any(String), host: { id: expect.any(String), name: "pve1" } });
     expect((await power.activity()).busy).toBe(busy && `Proxmox has ${busy}`);
   });
 
@@ -198,7 +243,8 @@ describe("setting up", () => {
     expect((await about()).account?.may).toBe("enough");
     await power.bootOnce(permitFor("boot-once"), "pxe");
     proxmox.rights.add("VM.Allocate");
-    expect(await about()).toMatchObject({ account: { may: "too-much" }, checks: [{ name: "boot order", result: "warning" }] });
+    expect(await about()).toMatchObject({ account: { may: "too-much" } });
+    expect((await about()).checks[0]).toMatchObject({ name: "boot order", result: "warning" });
     for (const right of ["VM.PowerMgmt", "VM.Config.Disk"]) proxmox.rights.delete(right);
     expect((await about()).account?.may).toBe("too-little");
     expect(await power.capabilities()).not.toContain("boot-once");

@@ -36,6 +36,20 @@ test("periodic callers do not list the volumes again, but a sleep does", async (
   expect(paths.filter((path) => path.endsWith("persistentvolumes"))).toHaveLength(2);
 });
 
+test("a health check that need not be fresh lists the volumes once an hour, and knows what a fresh one has found", async () => {
+  const volumes: object[] = [];
+  let now = 0;
+  const readObjects = async (path: string) => (path.endsWith("persistentvolumes") ? volumes : undefined);
+  const storage = createStorage({ kind: "auto", clock: { ...systemClock, now: () => now }, readObjects });
+  const isNone = async (isFresh: boolean) => (await storage.health(undefined, { isFresh })).none === true;
+  expect(await isNone(false)).toBe(true);
+  volumes.push({ spec: { csi: { driver: "linstor.csi.linbit.com" } } });
+  expect([await isNone(false), await isNone(true), await isNone(false)]).toEqual([true, false, false]);
+  volumes.pop();
+  now += 3_600_000;
+  expect(await isNone(false)).toBe(true);
+});
+
 test("an API that is down does not stop a wipe", async () => {
   const down = new DeviceError("LO_CLUSTER_UNREACHABLE", { target: "API", operation: "list", effect: "none" }, "refused");
   const storage = createStorage({ kind: "auto", clock: systemClock, readObjects: () => Promise.reject(down) });

@@ -33,6 +33,7 @@ function siteOf(states) {
     attested: new Set(records(({ isAttested }) => isAttested).keys()),
     specs: [{ id: "node-lost", aim: "on" }],
     raised: [],
+    areNodesStale: all.some(([, { isApiDown }]) => isApiDown),
     isReady: (machine) => states[machine].isReady === true,
     isObserved: (machine) => states[machine].isObserved,
     placeOf: (machine) => ({ pool: "general", rack: "a", domains: [], bmc: {}, ...states[machine].place }),
@@ -63,6 +64,7 @@ const states = {
   "no BMC, attested": { place: { bmc: undefined }, isAttested: true },
   "silent BMC": { power: dark, run: recovery },
   "silent BMC, with outlets": { power: dark, run: recovery, place: { mains: {} } },
+  "silent BMC, with outlets, no API": { power: dark, run: recovery, place: { mains: {} }, isApiDown: true },
   "rejected login": { power: { silent: { ...dark.silent, cause: "login" } }, run: recovery, place: { mains: {} } },
   "asked to check": { ...fence("check"), place: { bmc: undefined } },
   "asked to unplug": { ...fence("unplug"), power: dark },
@@ -100,6 +102,7 @@ test("the problems and the advice for each state of a machine", () => {
     no BMC, attested -> lost/rack a: [leave-off], why w
     silent BMC -> bmc-lost/rack a: [check-bmc], why w, doctor
     silent BMC, with outlets -> bmc-lost/rack a: revive w, why w, doctor
+    silent BMC, with outlets, no API -> bmc-lost/rack a: [check-bmc], why w, doctor
     rejected login -> bmc-lost/cause:login: [check-bmc], why w, doctor
     asked to check -> lost/rack a: [check-machine], why w
     asked to unplug -> bmc-lost/rack a: [unplug], why w, attest w off --reason "it is unplugged"

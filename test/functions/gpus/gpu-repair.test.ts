@@ -11,6 +11,7 @@ import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
 import powerOn from "#functions/power/power-on.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
+import { findSetAside } from "#functions/repair/controllers/gpu-needs.ts";
 import scaleUp from "#functions/scaling/scale-up.ts";
 import sleep from "#functions/scaling/sleep.ts";
 import wake from "#functions/scaling/wake.ts";
@@ -173,6 +174,31 @@ describe("restarts, from the weakest to the strongest", () => {
     await rig.answer(run, yes);
     expect(await end(run)).toMatch(yes ? /^ok: repaired/ : /out of service: .*an outlet power cycle was not approved/);
     expect([box.gpus.failed(), state()]).toEqual(yes ? [0, serves] : [1, aside]);
+  });
+
+  test("the advice to remove all power comes before a replacement, and returns the card to service", async () => {
+    const { box, clock, end, fail, nth, ports, rig, state } = await start({ upTo: "mains" });
+    await fail({ curedBy: "mains" });
+    await end(nth());
+    expect(await findSetAside(ports)).toMatchObject([{ hands: expect.stringMatching(/^First remove all power.*replace the card$/) }]);
+    box.feed(false);
+    await clock.sleep(minute / 2);
+    box.feed(true);
+    box.press("on");
+    await clock.sleep(5 * minute);
+    expect(await end(rig.say("gpu-release-requested", { machine }))).toMatch(/^ok/);
+    await clock.sleep(10 * minute);
+    expect([box.gpus.failed(), state(), await findSetAside(ports)]).toEqual([0, serves, []]);
+  });
+
+  test("nobody is told to remove all power after an outlet power cycle", async () => {
+    const { end, fail, nth, ports, rig } = await start({ upTo: "mains", each: { outlets: 2 } });
+    await fail({ curedBy: "never" });
+    const run = await nth();
+    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+    await rig.answer(run, true);
+    await end(run);
+    expect(await findSetAside(ports)).toMatchObject([{ hands: "Send the report to the vendor and replace the card" }]);
   });
 
   test("without Talos, NVSentinel's fault gets a cold cycle, and keeps the label if that does not help", async () => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { mirrorProblems } from "#adapters/machineconfig/rules/boot-mirror.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { cluster, endOf, rebuilt, wasUntouched } from "../clusters.ts";
 import { type Rig, shows } from "../rig.ts";
@@ -53,6 +54,12 @@ describe("refuses before anybody is asked, and touches nothing:", () => {
       },
       "Talos is installed on /dev/nvme0n1 (480 GB, serial S-gpu-02), contains gpt, but the disk with WWID naa.5 is declared",
     ],
+    [
+      "a configuration that installs on a mirror",
+      (_, { world }) => world.configs.wrong.set("gpu-02", mirrorProblems([{ machine: { install: { disk: "/dev/md0" } } }])),
+      "cannot be installed: machine.install.disk: /dev/md0 selects a RAID mirror",
+    ],
+    ["Talos on a mirror", disk({ device: "/dev/md127", system: true }), "Talos is installed on the RAID mirror /dev/md127"],
     ["two disks with the declared serial", disk({ serial: "S-gpu-02" }), "2 disks match the disk with serial S-gpu-02"],
     [
       "a machine of another cluster at its address",

@@ -77,6 +77,12 @@ export const stories = {
     order: ["control-plane-lost", lostControlPlane(machine)],
   },
   "quorum-lost": { ...withoutApi, order: ["quorum-lost", lostQuorum(machine)] },
+  "hypervisor-lost": {
+    machines: rack({ hypervisor: { node: machine }, alive: "tcp://192.0.2.1:8006" }),
+    prepare: async ({ world }) => box(world).hang(),
+    order: ["hypervisor-lost", { machine }],
+    done: (world) => expect([box(world).up(), box(world).did.off]).toEqual([true, 1]),
+  },
   "power-cycle": { machines: rack(), order: ["power-cycle", { machine }], done: isCycled, parks: unknownShutdown },
   "power-cycle --hard": { machines: rack(), order: ["power-cycle", { machine, hard: true }], done: isCycled },
   "power-cycle with only two plugs": {

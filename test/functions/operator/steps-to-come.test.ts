@@ -77,6 +77,7 @@ const stories: Record<string, readonly Story[]> = {
   untaint: [{ data: { bootBefore: "earlier" } }],
   "control-plane-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: lostControlPlane(machine) }],
   "quorum-lost": [{ box: controlPlane, prepare: loseQuorum(machine), data: { ...noMachine, ...lostQuorum(machine) } }],
+  "hypervisor-lost": [{ box: { hypervisor: { node: machine }, alive: "tcp://192.0.2.1:8006" }, prepare: (rig) => boxOf(rig).hang() }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },

@@ -4,6 +4,7 @@ import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-once.ts";
 import { findConfined } from "#functions/recovery/rules/confined.ts";
 import { fatesOf } from "#functions/recovery/rules/fates.ts";
 import { forecastRows } from "#functions/recovery/rules/forecast.ts";
+import { findStuckPods } from "#functions/recovery/rules/stuck-pods.ts";
 import { claims, node, pods } from "#test/peers/planner-cases.ts";
 
 const spare = { machine: "s", template: loadOf([node("s", 4)], []).nodes.get("s").template, bootMs: 1, wakes: 0 };
@@ -42,4 +43,18 @@ test("a workload is confined to the places that all its possible Nodes share", (
     a: ["default/ReplicaSet/model"],
     "switch:1": ["default/ReplicaSet/model", "default/ReplicaSet/cache"],
   });
+});
+
+test.each([
+  ["a stateless replica", {}, [false]],
+  ["an evicted stateless replica", { deleting: true }, []],
+  ["a replica that tolerates an unreachable Node", { staysFor: "toleration" }, [true]],
+  ["an evicted replica with a volume", { deleting: true, hasStorage: true }, [true]],
+  ["the pod of a StatefulSet", { controller: "other" }, [true]],
+  ["a pod that tolerates the fence", { controller: "other", toleratesOutOfService: true }, [false]],
+  ["a pod without an owner", { controller: "other", owner: undefined }, [false]],
+  ["Longhorn's instance manager", { controller: "other", hasStorage: true, ofMachine: true }, []],
+])("whether %s is stuck, and needs a fence", (_, facts, expected) => {
+  const replica = { name: "a", namespace: "default", owner: "ReplicaSet/a", controller: "replicas", hasStorage: false, phase: "Running" };
+  expect(findStuckPods([{ ...replica, ...facts }]).map(({ needsFence }) => needsFence)).toEqual(expected);
 });

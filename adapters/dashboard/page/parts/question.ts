@@ -78,7 +78,7 @@ const Details = ({ details }: { details: unknown }): View => useMemo(() => html`
 /** A tap that was meant for what was there before must not answer a question that has just appeared. */
 const armMs = 1000;
 
-function Answer({ digest, except, from, id, machine, mustType, run, step, until }: QuestionCard): View {
+function Answer({ confirm, digest, except, from, id, machine, mustType, run, step, until }: QuestionCard): View {
   const [state, setState] = useState<{ waits?: true; accepted?: true; error?: string }>({ waits: true });
   const [typed, setTyped] = useState<string>();
   const [note, setNote] = useState<string>();
@@ -91,10 +91,10 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
 
   const isOwn = except === me.value?.name;
   const mayRefuse = isLive.value && !state.waits;
-  const mayApprove = mayRefuse && !isOwn && typed === mustType;
+  const mayApprove = mayRefuse && !isOwn && typed === (confirm ?? mustType);
   const decide = (approve: boolean) => {
     setState({ waits: true });
-    const decision = { step, nonce: id, digest, approve, unprompted: false, ...(note && { note }) };
+    const decision = { step, nonce: id, digest, approve, unprompted: false, ...(confirm && { confirm: typed }), ...(note && { note }) };
     call(["POST", path`v1/runs/${run}/decide`, decision]).then(
       () => setState({ waits: true, accepted: true }),
       (error) => setState({ error: messageOf(error) }),
@@ -107,6 +107,7 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
   const offline = html`Lightsout is unreachable. On its host, run: <code>lightsout approve ${run}</code>`;
   return html`<div class="answer">
     ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}
+    ${confirm && textField(`This restarts all its guests. Type “${confirm}”`, setTyped)}
     ${note !== undefined && textField("Note, saved with your decision", setNote)}
     ${problem(state.error)}
     <button class="btn-lamp btn-big" data-answer aria-disabled=${!mayApprove} onClick=${() => mayApprove && decide(true)}>Approve</button>

@@ -18,6 +18,8 @@ import { createProgress } from "./progress.ts";
 
 /** What a BMC has said of one machine, and its keys for the file. */
 interface Read {
+  /** It is a VM, and was read through a host of its cluster that does not carry it. */
+  readonly isOnOtherHost: boolean;
   readonly reading: Reading;
   readonly written: Keys;
 }
@@ -94,7 +96,15 @@ async function readAll(setup: Setup, devices: readonly Answer[], leave: Leave): 
       break;
     }
   }
-  return devices.flatMap((device) => read.get(device) ?? []);
+  return oncePerVm(devices.flatMap((device) => read.get(device) ?? []));
+}
+
+/** Every host of a cluster lists all its VMs. The reading through a VM's own host is kept, because a shared address fails for all VMs. */
+function oncePerVm(all: readonly Read[]): Read[] {
+  const byVm = Map.groupBy(all, ({ reading }) =>
+    "vmid" in reading.bmc && reading.seen.uuid !== undefined ? `${reading.bmc.vmid} ${reading.seen.uuid}` : reading,
+  );
+  return [...byVm.values()].flatMap((same) => same.find(({ isOnOtherHost }) => !isOnOtherHost) ?? same.slice(0, 1));
 }
 
 /** Of a host with VMs every VM is read. */
@@ -102,8 +112,12 @@ async function readDevice(setup: Setup, device: Answer, login: Login): Promise<R
   const { legacy, system } = setup.asked;
   const bmcWith = (own: Keys): Bmc => settingsOf<Bmc>(device, keysOf(device, legacy, { ...own, ...login.real }));
   const read: Read[] = [];
-  for (const { keys } of (await listThrough(setup, bmcWith({}))) ?? [{ keys: present({ system }) }]) {
-    read.push({ reading: await readThrough(setup, device, bmcWith(keys)), written: keysOf(device, legacy, { ...keys, ...login.written }) });
+  for (const { hostAddress, keys } of (await listThrough(setup, bmcWith({}))) ?? [{ keys: present({ system }), hostAddress: undefined }]) {
+    read.push({
+      reading: await readThrough(setup, device, bmcWith(keys)),
+      written: keysOf(device, legacy, { ...keys, ...login.written }),
+      isOnOtherHost: hostAddress !== undefined,
+    });
   }
   return read;
 }

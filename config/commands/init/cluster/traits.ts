@@ -9,7 +9,7 @@ import { type Keys, Noted } from "../insert.ts";
 
 /** What machines may have in common. What is absent is not known. */
 export interface Traits {
-  readonly role?: Role;
+  readonly role?: Role | "hypervisor";
   readonly gpus?: number;
   readonly version?: string;
   readonly kubernetes?: string;

@@ -11,7 +11,7 @@ import {
   timeoutOn,
 } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
-import { lostReplicasMs, noteDisplaced, readLostReplicas } from "../../../shared/fleet/displaced.ts";
+import { lostPodsMs, noteDisplaced, readLostPods } from "../../../shared/fleet/displaced.ts";
 import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
 import { leftAlone, trustNow } from "../../../shared/fleet/restrictions.ts";
 import { isOnTrial } from "../../../shared/fleet/trials.ts";
@@ -116,7 +116,7 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
           : { machine, evictions: [...evictions, { at, lease, failedAt, workloads }].slice(-maxPerDay) },
       );
       const facts = inventory.machine(machine);
-      const replicas = await readLostReplicas(machine, cluster, timeoutOn(clock, lostReplicasMs));
+      const { replicas } = await readLostPods(machine, cluster, timeoutOn(clock, lostPodsMs));
       await noteDisplaced(store, { machine, node: { name: facts.node, leaseRenewed: lease }, replicas, since: failedAt }, at);
     },
     async whyCordonStays(machine, node) {

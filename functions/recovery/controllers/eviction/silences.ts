@@ -2,6 +2,7 @@ import { type Controller, defineTimers, minuteMs, nodeSilent, type Round, type R
 import type { Ports } from "../../../shared/define/define.ts";
 import { type Lease, leaseTimers } from "../../../shared/fleet/leases.ts";
 import { lateMs } from "../../../shared/rules/recovery/evidence.ts";
+import { isVm } from "../../../shared/rules/ways.ts";
 import { whyNotSilent } from "../../probes/signs-of-life.ts";
 import { evictAfterMs } from "../../rules/eviction/limits.ts";
 import { leastGraceMs } from "../grace.ts";
@@ -61,7 +62,8 @@ export function silencesController(runtime: RuntimeContext, ports: Ports, graceM
     silence.checkAt = clock.mono() + probeEveryMs;
     const obstacle = await evictions.obstacle(machine, ports.cluster.index?.()?.byMachine.get(machine) ?? node);
     const life = obstacle === undefined ? await whyNotSilent(machine, ports, signal) : undefined;
-    if (obstacle !== undefined) silence.checkAt = clock.mono() + obstacleEveryMs;
+    // Several late VMs look like a mass failure only for the few seconds until their host has been read.
+    if (obstacle !== undefined && !isVm(inventory.machine(machine))) silence.checkAt = clock.mono() + obstacleEveryMs;
     if (life !== undefined) silence.aliveAt = clock.mono();
     const whyNot = obstacle ?? life;
     if (whyNot !== undefined && silence.whyNot === undefined)

@@ -85,9 +85,9 @@ function lossProblems(group: (typeof groups)[number], all: readonly MachineFacts
 }
 
 function unreadProblems(all: readonly MachineFacts[]): Problem[] {
-  const found = all.flatMap(({ baseline, health, machine, node, now }) => {
-    // A machine that is not Ready or is unhealthy is already reported as another problem.
-    if (node?.ready !== "true" || health?.trouble?.downSince !== undefined) return [];
+  const found = all.flatMap(({ baseline, health, machine, node, now, outOfReach }) => {
+    // A machine that is not Ready, unhealthy or out of reach is already reported as another problem.
+    if (node?.ready !== "true" || health?.trouble?.downSince !== undefined || outOfReach) return [];
     const unread = baseline?.unread?.filter(({ boot, since }) => boot === node.bootID && now - since >= unreadAfterMs) ?? [];
     return unread.length > 0 ? { machine: machine.name, unread } : [];
   });

@@ -19,7 +19,8 @@ import type { Evictions } from "../../ports/evictions.ts";
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
-    | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"> {
+    | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"
+    | "podsAndReplicas"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
@@ -54,6 +55,6 @@ export interface ExtendedPorts {
   readonly drills: Optional<Drills, "failForceOff">;
   readonly restrictions: PublicRestrictions;
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
-    | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware"
+    | "lastHost" | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware" | "outOfReach"
     | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "noteTalosRuns" | "moment" | "mono" | "unverifiedChange">;
 }

@@ -1,5 +1,7 @@
 // The preconditions for treating a silent machine as lost, which are checked before any guard. A recovery applies them to fresh readings,
 // and readiness to stored readings.
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
 import type { ReasonKey } from "../readiness-reasons.ts";
 
@@ -28,3 +30,18 @@ export const hindranceOfDiagnosis = (diagnosis: { readonly code: string; readonl
 
 /** A machine that cannot be probed proves nothing by its silence. */
 export const withoutAddress: Hindrance = { code: "no-address", why: "the address of its operating system is not known" };
+
+/** A machine whose Talos API stayed silent while its kubelet renewed its lease. */
+export interface OutOfReach {
+  /** The first unanswered check, in wall clock milliseconds. */
+  readonly since: number;
+  /** The kubelet's port was silent too, so nothing tells a hang of this machine from a stopped kubelet. */
+  readonly isKubeletSilent: boolean;
+}
+
+/** Silence is evidence only on a path that worked while the machine was Ready. */
+export function hindranceOfReach({ isKubeletSilent }: OutOfReach, machine: Machine, node: NodeView | undefined): Hindrance {
+  const ports = isKubeletSilent ? "ports 50000 (Talos) and 10250 (kubelet)" : "port 50000 (Talos)";
+  const address = machine.address ?? node?.addresses[0] ?? "its address";
+  return { code: "out-of-reach", why: `Lightsout got no answer from ${address} on TCP ${ports} even while the Node was Ready` };
+}

@@ -159,7 +159,7 @@ test("lists the pods and volume attachments of the Node, before and after the fe
     {
       name: "db-0",
       namespace: "default",
-      owner: "StatefulSet/db-0",
+      owner: "StatefulSet/db",
       daemonSet: false,
       mirror: false,
       phase: "Running",

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { waitForDetach } from "#adapters/cluster/kubernetes/detach.ts";
-import { createRack } from "./rack.ts";
+import { hourMs } from "#events";
+import { createRack, owner, until } from "./rack.ts";
 
 const mounts = [{ name: "data", persistentVolumeClaim: { claimName: "data" } }];
 const volume = (source = {}) => ({
@@ -16,7 +17,7 @@ test("reads the errors of replicas and attachments, and knows a detach that has 
   const containerStatuses = [{ name: "main", state: { waiting: { reason: "CrashLoopBackOff", message: "back-off 5m0s" } } }];
   api.put("pods", { ...pod, status: { phase: "Running", containerStatuses } });
   for (const owner of ["Job", "DaemonSet", "none"]) api.addPod({ name: owner.toLowerCase(), node: "w1", owner });
-  expect(await cluster.replicaStates({ machine: "m1" })).toMatchObject([
+  expect((await cluster.podsAndReplicas("m1")).replicas).toMatchObject([
     {
       workload: "default/StatefulSet/db",
       wasReady: false,
@@ -66,4 +67,23 @@ test.each([
   const attachments = async () => (now < attachedUntil ? ["pv"] : []);
   await waitForDetach({ client, nodeOf: () => "w1" }, "m1", { attachments, clock, withinMs: 60_000, everyMs: 5000 });
   expect(now).toBe(expectedMs);
+});
+
+test("a drain ends only when the volume of its pod is detached", async () => {
+  const { api, cluster } = await createRack();
+  api.put("persistentvolumes", volume());
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", volumes: mounts });
+  api.addVolumeAttachment({ node: "w1", volume: "pv" });
+  await cluster.cordon("m1", owner("r1"));
+  expect(await cluster.drain("m1", { deadlineMs: hourMs, detachMs: hourMs })).toMatchObject({ evicted: ["default/db-0"] });
+  expect(api.attachments()).toEqual([]);
+});
+
+test("one request reads the pods of a silent Node, and which of them were Ready", async () => {
+  const { api, cluster } = await createRack();
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", volumes: mounts });
+  api.partition("w1", true);
+  await until(() => expect(api.ready("w1")).toBe(false));
+  expect(await cluster.podsAndReplicas("m1")).toMatchObject({ pods: [{ name: "db-0" }], replicas: [{ isReady: false, wasReady: true }] });
+  expect(api.requests).toHaveLength(1);
 });

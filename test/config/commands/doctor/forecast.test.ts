@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { createProxmox } from "#test/lab/proxmox.ts";
 import { examine, one } from "./examined.ts";
 
 test("names the workloads that would stay down without a machine or a domain, and does not warn", async () => {
@@ -25,4 +26,22 @@ test("warns of replicated storage that cannot be checked, unless the site has se
   expect(one(await ask(), "cluster", "storage")).toMatchObject({ result: "warning", seen: expect.stringContaining("replicas of Piraeus") });
   write({ more: { storage: "none" } });
   expect(JSON.stringify(await ask())).not.toContain("Piraeus");
+});
+
+test("covers the hosts of VMs, and names what their failure would need", async () => {
+  const names = ["w1", "w2", "w3"];
+  const { ask, rack, write } = await examine(names.map((name) => ({ name, bmc: "none", model: "VM" })));
+  const user = "lightsout@pve!power";
+  const proxmox = await createProxmox({ hosts: names.map(rack.host), user, password: rack.env.LAB_BMC_PASSWORD });
+  onTestFinished(() => proxmox.close());
+  proxmox.vms[2].node = "pve2";
+  const bmc = { kind: "proxmox", address: "127.0.0.1", port: proxmox.port, user, password: `\${env:LAB_BMC_PASSWORD}` };
+  write({ moreOf: ({ name }) => ({ bmc: { ...bmc, vmid: 100 + names.indexOf(name) } }) });
+  rack.kube.addPod({ name: "web", node: "w1" });
+  rack.kube.addPod({ name: "db-0", node: "w2", owner: "StatefulSet" });
+  const checks = await ask();
+  expect(one(checks, "cluster", "if a domain fails").seen).toMatch(/stay down without host:pve1: default\/StatefulSet\/db\S*$/);
+  expect(one(checks, "w1", "onboot").todo).toContain("qm set 100 --onboot 1");
+  expect(one(checks, "w1", "quorum").seen).toContain("Sys.Audit");
+  expect(one(checks, "w1", "address").result).toBe("warning");
 });

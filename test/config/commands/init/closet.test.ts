@@ -68,6 +68,19 @@ describe("every kind of box", () => {
     ]);
   });
 
+  test("each VM gets the address of its own host, if that host answers", async () => {
+    const user = "lightsout@pve!power";
+    const proxmox = await forTest(createProxmox({ hosts: ["a", "b"].map(hostOf), user, password: login.password }));
+    proxmox.rights.add("Sys.Audit");
+    proxmox.vms[1].node = "pve2";
+    proxmox.ips.set("pve1", "127.0.0.2").set("pve2", "127.0.0.3");
+    await proxmox.listenOn("pve1", { address: "127.0.0.2", port: proxmox.port });
+    await (await proxmox.listenOn("pve2", { address: "127.0.0.3", port: proxmox.port })).close();
+    const file = newFile();
+    await run(file, proxmox.port, { kind: "proxmox", user, vm: ["a", "b"] }).made;
+    expect(machinesOf(file).map(({ bmc }) => bmc.address)).toEqual(["127.0.0.2", "127.0.0.1"]);
+  });
+
   test("a VM is not taken for its host, and the token goes only to the certificate that the file has for that host", async () => {
     const user = "lightsout@pve!power";
     const { port } = await forTest(createProxmox({ hosts: ["a", "b"].map(hostOf), user, password: login.password }));

@@ -40,6 +40,16 @@ test.for<[string, (site: Site) => unknown, string]>([
   expect(site.box.did.off).toBe(0);
 });
 
+test("after a repair's power cycle, a recovery needs approval for half an hour", async () => {
+  const site = await startSite({ ...two, worker: { repair: "power-cycle" } });
+  site.box.sickness.begin("hung-runtime", { curedBy: "power-cycle" });
+  for (let minute = 0; minute < 60 && site.box.did.on === 0; minute += 1) await site.pass(1);
+  await site.pass(15);
+  expect([await readinessOf(site), await site.status()]).toMatchObject(["ask again wait", { ok: true }]);
+  await site.pass(30);
+  expect(await readinessOf(site)).toBe("recover");
+});
+
 test("a backup that ends raises nothing", async () => {
   const site = await startSite(two);
   reporting({ busy: "Proxmox has locked it (backup)" })(site);

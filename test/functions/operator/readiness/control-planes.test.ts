@@ -101,3 +101,13 @@ test("the drill of a control plane is not the first advice while another is down
     commands: ["lightsout why cp-2", "lightsout drill cp-1"],
   });
 });
+
+test("no second drill is advised while the first is open", async () => {
+  const site = await startSite();
+  plane(site).bmc.identity = { firmware: "2.0" };
+  await site.pass(15);
+  await site.cli("drill cp-1");
+  await site.pass(5);
+  const entry = (await site.status()).problems.find(({ id }) => id === "unprotected/drill-lapsed");
+  expect(entry.commands).toEqual([expect.stringMatching(/^lightsout show /)]);
+});

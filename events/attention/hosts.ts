@@ -1,0 +1,133 @@
+// The VMs of a silent host have one problem and one next step, because nothing can be done about them one by one.
+import { hostLabel, type SeenHost, silentHostOf } from "../observed/power.ts";
+import { lightsout } from "../problems/command.ts";
+import type { Problem } from "../problems/problem.ts";
+import { type Advice, withCommands } from "../problems/suggestion.ts";
+import type { RunSummary } from "../runs/runs.ts";
+import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from "../state/manual-fence.ts";
+import { minuteMs } from "../util/duration.ts";
+import { listed, plural } from "../util/text/words.ts";
+import { adviceForHold, manualStep } from "./advice.ts";
+import { hasBmcAndOutlets } from "./devices.ts";
+import { adviceForQuestion, isRestarting, runsOf } from "./machine-runs.ts";
+import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
+
+interface DownHost {
+  readonly host: SeenHost;
+  /** Its VMs that should serve. The one that needs an operator most is first. */
+  readonly guests: readonly [string, ...string[]];
+}
+
+/** More silent hosts than this share a cause, so their VMs are listed like any machines with a silent BMC. */
+const maxHosts = 3;
+/** Nobody may be told to start the host while the fence of any VM is open. */
+const stages: readonly (ManualFence["stage"] | undefined)[] = ["unplug", "confirmed", "plug-in", "check", undefined];
+
+const fenceOf = (vm: string, { incidents }: SiteRecords): ManualFence | undefined => manualFenceOf(incidents.get(vm));
+
+function findDownHosts(site: SiteRecords): ReadonlyMap<string, DownHost> {
+  const silent = site.offOrSilent.filter((seen) => silentHostOf(seen) && site.placeOf(seen.machine));
+  const rankOf = (vm: string): number => stages.indexOf(fenceOf(vm, site)?.stage);
+  const hosts = [...Map.groupBy(silent, ({ host }) => host?.id).values()].flatMap((vms): DownHost | [] => {
+    const names = vms.map(({ machine }) => machine).filter((vm) => site.ledger.get(vm)?.want !== "off");
+    const [first, ...more] = names.toSorted().sort((one, other) => rankOf(one) - rankOf(other));
+    const host = vms[0]?.host;
+    // If a guest serves, only the host's API is unreachable.
+    const isAlive = names.some((vm) => site.isReady(vm) && !isDown(vm, site) && !site.areNodesStale);
+    return host && first !== undefined && !isAlive ? { host, guests: [first, ...more] } : [];
+  });
+  return new Map(hosts.length > maxHosts ? [] : hosts.flatMap((down) => down.guests.map((vm) => [vm, down] as const)));
+}
+
+const found = new WeakMap<SiteRecords, ReadonlyMap<string, DownHost>>();
+
+/** The hosts that are down, by the names of their VMs. */
+export function downHosts(site: SiteRecords): ReadonlyMap<string, DownHost> {
+  const hosts = found.get(site) ?? findDownHosts(site);
+  found.set(site, hosts);
+  return hosts;
+}
+
+const nameOf = (host: SeenHost): string => host.machine ?? hostLabel(host);
+
+/** Whether nothing is left that could switch a declared host. Outlets can replace a silent BMC. */
+const isDark = (host: string, site: SiteRecords): boolean => site.power.get(host)?.silent !== undefined && !hasBmcAndOutlets(host, site);
+
+/** `undefined` if Lightsout cannot start the host. */
+function adviceToStart({ machine }: SeenHost, site: SiteRecords): Advice | undefined {
+  if (machine === undefined || isDark(machine, site)) return undefined;
+  const [run] = runsOf(machine, site);
+  if (run?.status === "asking") return adviceForQuestion(run);
+  if (run) return { commands: [lightsout("show", run.run)] };
+  return adviceForHold(machine, site) ?? (isOff(machine, site) ? { commands: [lightsout("power on", machine)] } : undefined);
+}
+
+/** The request to restart or start the host, if that is all that an operator needs to see. A host that is off may not start again. */
+function requestFor({ guests, host: { machine } }: DownHost, site: SiteRecords): RunSummary | undefined {
+  const stage = fenceOf(guests[0], site)?.stage;
+  if (machine === undefined || isDark(machine, site) || stage === "confirmed" || (stage === "unplug" && isOff(machine, site)))
+    return undefined;
+  return runsOf(machine, site).find(({ status }) => status === "asking");
+}
+
+/** The wait for the fences of its guests is a normal part of a host's restart. */
+const isRestartingHost = (run: RunSummary): boolean => isRestarting(run) || (run.status === "waiting" && run.guard === "fenced-guests");
+
+function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
+  const [vm] = guests;
+  const { stage = "check" } = fenceOf(vm, site) ?? {};
+  const unconfirmed = guests.filter((guest) => fenceOf(guest, site)?.stage === "unplug");
+  const hands = vmFenceText(stage === "unplug" ? listed(unconfirmed) : vm, nameOf(host), stage);
+  const start = adviceToStart(host, site);
+  if (stage === "confirmed") return manualStep("leave-off", hands, vm);
+  // Nobody is sent to unplug a host that Lightsout is restarting.
+  const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestartingHost);
+  if (start && (isRestarted || requestFor({ guests, host }, site))) return start;
+  if (stage === "unplug")
+    return withCommands(manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)), ...(start?.commands ?? []));
+  return start ?? manualStep(stage === "plug-in" ? "plug-in" : "check-machine", hands, vm);
+}
+
+/** Whether an operator has fenced the VM, and it has not started with its host. */
+export function isLeftStopped(vm: string, site: SiteRecords): boolean {
+  const { host, silent, state } = site.power.get(vm) ?? {};
+  return host !== undefined && !silent && state === "off" && fenceOf(vm, site)?.stage === "plug-in";
+}
+
+/** What to do about a VM whose host is down, or has been. */
+export function adviceForGuest(vm: string, site: SiteRecords): Advice | undefined {
+  if (!site.power.get(vm)?.host || (site.attested.has(vm) && !fenceOf(vm, site))) return undefined;
+  if (isLeftStopped(vm, site)) return { commands: [lightsout("power on", vm)] };
+  const down = downHosts(site).get(vm);
+  // The VM's own recovery may need approval, for its fence or for its outlets.
+  return down && !runsOf(vm, site).some(({ status }) => status === "asking") ? adviceFor(down, site) : undefined;
+}
+
+/** One problem for each host that is down. */
+export function problemsOfHosts(site: SiteRecords): Problem[] {
+  return [...new Set(downHosts(site).values())].map((down) => {
+    const { guests, host } = down;
+    const { machine } = host;
+    const { obstacle, stage } = fenceOf(guests[0], site) ?? {};
+    const stuck = guests.flatMap((vm) => fenceOf(vm, site)?.pods ?? []);
+    const state = machine !== undefined && isOff(machine, site) ? "is off" : "is not responding";
+    const asking = requestFor(down, site);
+    const reasons = [
+      stuck.length > 0 && `${listed(stuck)} cannot move until Lightsout knows that ${plural(stuck.length, "its", "their")} VM is off`,
+      stuck.length > 0 && obstacle !== undefined && `No pod can be freed now: ${obstacle}`,
+      site.power.get(guests[0])?.silent?.why,
+    ];
+    const isLost = guests.some((vm) => isDown(vm, site));
+    return {
+      kind: "host-down",
+      subject: hostLabel(host),
+      severity: stage === "unplug" || asking ? "urgent" : severityOfDown(guests, site),
+      machines: [...guests, ...(machine === undefined ? [] : [machine])],
+      what: `The Proxmox host ${nameOf(host)} ${state}, with ${listed(guests.toSorted())} on it`,
+      why: reasons.filter(Boolean).join(". "),
+      ...(asking && { askedBy: asking.run }),
+      ...adviceFor(down, site),
+      afterMs: isLost ? 0 : minuteMs,
+    };
+  });
+}

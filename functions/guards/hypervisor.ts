@@ -1,0 +1,97 @@
+import { hypervisorsIn } from "#adapters/inventory/port.ts";
+import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessCode, switchesOff, switchesOn, timeoutOn } from "#events";
+import type { Ports } from "../shared/define/define.ts";
+import { type GuestsSeen, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
+import { whatAnswersOn } from "../shared/probes/mains.ts";
+import { byOperator, disrupts, isNameConfirmed, isPreflight, recovers } from "../shared/rules/acts.ts";
+import { recoversHypervisor } from "../shared/rules/hypervisor.ts";
+import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
+
+/** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
+const gateMs = 700;
+const readMs = 60_000;
+
+const isPowerAct = (verb: ActVerb): boolean => switchesOff(verb) || switchesOn(verb) || verb === "reset" || verb === "reset-controller";
+
+/** Whether the action takes the guests down. A cut that has begun is completed at the remaining outlets. */
+export const stopsGuests = (intent: ActIntent): boolean => disrupts(intent) && !(intent.verb === "mains-off" && intent.hasCut);
+
+/**
+ * Only with `role: hypervisor`. Allows only power actions on a hypervisor, and never switches off the host that Lightsout runs on. While a
+ * guest shows life, or a running host may have guests that Lightsout cannot see, an operator must confirm the host's name. The recovery of
+ * a hypervisor always asks for approval, and that one request includes the questions of the other guards.
+ */
+export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (intent: ActIntent) => Promise<string[]>): BuiltinGuard {
+  const { inventory } = ports;
+  const concerns = ({ machine }: ActIntent): boolean => inventory.machine(machine).hypervisor !== undefined;
+
+  const silentPeers = async (machine: string, signal: AbortSignal): Promise<string[]> => {
+    const peers = hypervisorsIn(inventory).filter(({ name }) => name !== machine);
+    const answers = await Promise.all(peers.map(({ name }) => ifAnswered(() => hostAnswers(name, ports, signal))));
+    return peers.flatMap(({ name }, index) => (answers[index] ? [] : name));
+  };
+
+  const judgeRecovery = async (intent: ActIntent, seen: GuestsSeen, signal: AbortSignal): Promise<AnswerOrQuestion> => {
+    const { machine, observed } = intent;
+    if (seen.isHostAlive || seen.living.length > 0)
+      return {
+        ...refuse(`${listed(seen.isHostAlive ? [machine] : seen.living)} showed life: there is nothing to recover`),
+        code: needlessCode,
+      };
+    const isOff = observed.is === "done" && observed.code !== "restarted";
+    const guests = [...seen.machines.map(({ name }) => name), ...seen.others];
+    const [peers, questions] = await Promise.all([silentPeers(machine, signal), otherQuestions(intent)]);
+    const sentences = [
+      isOff ? "It is off, and somebody may be working on it" : "It is silent, and would be forced off",
+      guests.length > 0 && `Its guests: ${listed(guests)}`,
+      !isOff && "It may also carry guests that Lightsout cannot see, such as a router or a NAS, and they would lose power too",
+      peers.length > 0 && `Check the network first, because other hypervisors are silent too: ${listed(peers)}`,
+      ...questions,
+    ];
+    const action = observed.code === "restarted" ? [] : [isOff ? "power on" : "force off"];
+    const about = ["start its VMs", ...action, ...seen.machines.map(({ name }) => name), ...questions];
+    return { ...ask(sentences.filter(Boolean).join(". ")), about };
+  };
+
+  return {
+    name: "hypervisor",
+    withdrawsQuestions: true,
+    concerns,
+    async check(intent) {
+      const { first, machine, observed, verb } = intent;
+      if (!concerns(intent)) return allow("not a hypervisor");
+      if (!isPowerAct(verb)) return refuse("it is a hypervisor, so Lightsout only switches its power");
+      const beginsRecovery = recoversHypervisor(intent) && first && switchesOff(verb) && !observed.isNeedless;
+      if (!beginsRecovery && !stopsGuests(intent)) return allow("this action stops no guest");
+      const signal = timeoutOn(clock, readMs);
+      const seen = isPreflight(intent) ? undefined : await readGuests(machine, ports, signal);
+      const own = whyOwnHost(inventory.machine(machine), seen?.machines ?? (await lastGuests(machine, ports)));
+      if (own !== undefined) return refuse(`${own}, so Lightsout could not power it on again. Switch it manually`);
+      if (!seen) return ask(recovers(intent) ? "a hypervisor is recovered only with approval" : "running guests need --confirm");
+      return recoversHypervisor(intent) ? await judgeRecovery(intent, seen, signal) : judgeRequest(intent, seen);
+    },
+    /** Probes again, because a login to the BMC may take many seconds. A running machine responds at once. */
+    async atGate(intent) {
+      if (!concerns(intent) || !stopsGuests(intent) || isNameConfirmed(intent)) return allow("no guest needs to be checked");
+      const soon = timeoutOn(clock, gateMs);
+      const guests = (await lastGuests(intent.machine, ports)).map(({ name }) => name);
+      const probes: (() => Promise<unknown>)[] = guests.map((name) => () => whatAnswersOn(name, ports, soon));
+      if (recoversHypervisor(intent)) probes.push(() => hostAnswers(intent.machine, ports, soon));
+      const answers = await Promise.all(probes.map((probe) => ifAnswered(probe, soon)));
+      return answers.some(Boolean) ? wait("it or one of its guests has just responded") : allow("no guest responds");
+    },
+  };
+}
+
+function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen): Answer {
+  if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the hypervisor's name`);
+  const anyway = `To do it anyway: --confirm ${intent.machine}`;
+  if (living.length > 0)
+    return refuse(
+      `these guests are running, and would stop without a drain: ${listed(living)}. Power them off or migrate them first. ${anyway}`,
+    );
+  if (blindSpot === undefined) return allow("all its guests are stopped");
+  if (!isHostAlive && byOperator(intent) !== undefined)
+    return allow("it is silent with all its known guests, and an operator requested it");
+  return refuse(`it may run guests that Lightsout cannot see, because ${blindSpot}. ${anyway}`);
+}

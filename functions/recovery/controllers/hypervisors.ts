@@ -1,0 +1,160 @@
+import { hypervisorsIn, type Machine } from "#adapters/inventory/port.ts";
+import {
+  defineTimers,
+  hypervisorLost,
+  isEndedByPerson,
+  lightsout,
+  machineRecord,
+  milliseconds,
+  outcomeOfRun,
+  type Problem,
+  powerRecord,
+  type Runs,
+  type RuntimeContext,
+  runIdOf,
+  type SiteController,
+  stableId,
+} from "#events";
+import type { Ports } from "../../shared/define/define.ts";
+import { lastPowerOn } from "../../shared/fleet/last-power-on.ts";
+import { trustNow } from "../../shared/fleet/restrictions.ts";
+import { hostAnswers, readGuests, whyOwnHost } from "../../shared/probes/guests.ts";
+import { askPower } from "../../shared/probes/start.ts";
+import { recoversHypervisor } from "../../shared/rules/hypervisor.ts";
+import { cannotBeCut } from "../../shared/rules/ways.ts";
+
+const everyMs = 20_000;
+/** After a longer gap between two readings, a host may have answered or restarted unseen. */
+const gapMs = 3 * 60_000;
+/** The pause after a request that ended without an action and without an operator's decision. It doubles each time. */
+const retryMs = 5 * 60_000;
+
+/** Written only when a hypervisor starts or stops to respond, and for each request. */
+interface HypervisorSeen {
+  /** The liveness check that has passed. Silence is evidence only if the check has worked before. */
+  readonly alive: string | undefined;
+  readonly silentSince?: number;
+  /** How many recoveries were requested during this silence. */
+  readonly requests?: number;
+}
+
+export const hypervisorRecord = machineRecord<HypervisorSeen>("seen", "hypervisor.");
+
+/** A silence as this instance has watched it, on the monotonic clock. */
+interface Silence {
+  readonly since: number;
+  readAt: number;
+  /** The BMC's last reset time. A new one shows a boot, which gets a new grace period. */
+  readonly boot: string | undefined;
+}
+
+/** Why no recovery is requested. */
+type Obstacle = Pick<Problem, "why" | "hands" | "commands">;
+
+const silencesOf = defineTimers(() => new Map<string, Silence>());
+
+/** Starts `hypervisor-lost` for a declared hypervisor that has been silent with all its guests for its grace period, or reports why not. */
+export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports: Ports): SiteController | undefined {
+  const { bus, clock, picture, site, specs, store } = runtime;
+  const hosts = hypervisorsIn(ports.inventory);
+  const spec = specs.find((one) => recoversHypervisor({ function: one }));
+  if (hosts.length === 0 || !spec) return undefined;
+  const source = `lightsout/${site}/hypervisors`;
+  const silences = silencesOf(runtime);
+  /** The last verdict on each host. After a start, the stored problems stay until every host has one. */
+  const obstacles = new Map<string, Obstacle | undefined>();
+
+  /** Requests the recovery, unless an earlier run rules that out. */
+  const request = async ({ name }: Machine, seen: HypervisorSeen): Promise<Obstacle | undefined> => {
+    const { requests = 0, silentSince = 0 } = seen;
+    const commands = [lightsout("why", name), lightsout("power cycle", name, "--hard")];
+    const hands = `Check the console of ${name}`;
+    const started = await lastPowerOn(name, silentSince, runs, store);
+    if (started) return { why: `Run ${started.run} has already powered it on`, hands, commands };
+    // The id is stable, so a crash before the record is written does not start a second run.
+    const idOf = (count: number): string => stableId(hypervisorLost.type, name, silentSince, count);
+    if (requests > 0) {
+      const last = await runs.get(runIdOf(site, spec.id, source, idOf(requests - 1)), name);
+      const end = last && outcomeOfRun(last);
+      if (!end) return undefined;
+      const isRecent = clock.now() - Date.parse(last.updatedAt) < retryMs * 2 ** (requests - 1);
+      if (isEndedByPerson(end) || isRecent) return { why: `Its recovery ended: ${last.reason}`, hands, commands };
+    }
+    await bus.publish(hypervisorLost, { machine: name }, { id: idOf(requests), source });
+    await hypervisorRecord.change(store, name, () => ({ ...seen, requests: requests + 1 }));
+    return undefined;
+  };
+
+  /** Notes one more silent reading. */
+  const noteSilence = async (name: string, signal: AbortSignal): Promise<Silence> => {
+    const known = silences.get(name);
+    const { lastReset, state } = await askPower(name, ports, signal);
+    const boot = state === null ? known?.boot : `${state} ${lastReset}`;
+    const now = clock.mono();
+    const silence = known && now - known.readAt < gapMs && boot === known.boot ? known : { since: now, readAt: now, boot };
+    silence.readAt = now;
+    silences.set(name, silence);
+    return silence;
+  };
+
+  const follow = async (host: Machine, signal: AbortSignal): Promise<void> => {
+    const { alive, name } = host;
+    const stored = await hypervisorRecord.inPicture(picture, name);
+    const hasAnswered = stored !== undefined && stored.alive === alive;
+    if (await hostAnswers(name, ports, signal)) {
+      silences.delete(name);
+      obstacles.set(name, undefined);
+      if (!hasAnswered || stored.silentSince !== undefined) await hypervisorRecord.change(store, name, () => ({ alive }));
+      return;
+    }
+    const seen = { silentSince: clock.now(), ...stored, alive };
+    if (hasAnswered && stored.silentSince === undefined) await hypervisorRecord.change(store, name, () => seen);
+    const silence = await noteSilence(name, signal);
+    if ((await runtime.claims.holder(name)) || (await ports.restrictions.whyLeftAlone(name)) !== undefined) {
+      obstacles.set(name, undefined);
+      return;
+    }
+    if (clock.mono() - silence.since < milliseconds(ports.inventory.patience(name))) return;
+    obstacles.set(name, (await findObstacle(host, hasAnswered, { ports, runtime }, signal)) ?? (await request(host, seen)));
+  };
+
+  return {
+    name: "hypervisors",
+    source: "hypervisors",
+    task: "recover hypervisors",
+    runsOn: "leader",
+    everyMs,
+    reconcile: ({ each, signal }) => each(hosts, 16, (host) => follow(host, signal)),
+    async problems() {
+      if (obstacles.size < hosts.length) return undefined;
+      return hosts.flatMap(({ alive, name }): Problem | [] => {
+        const obstacle = obstacles.get(name);
+        const what = `The hypervisor ${name} does not respond at ${alive}, and Lightsout will not restart it`;
+        return obstacle ? { kind: "hypervisor", subject: name, severity: "normal", machines: [name], what, ...obstacle } : [];
+      });
+    },
+  };
+}
+
+/** Why the silence of a hypervisor cannot lead to a recovery. */
+async function findObstacle(
+  host: Machine,
+  hasAnswered: boolean,
+  { ports, runtime }: { readonly ports: Ports; readonly runtime: RuntimeContext },
+  signal: AbortSignal,
+): Promise<Obstacle | undefined> {
+  const { name } = host;
+  const commands = [lightsout("doctor", name)];
+  const checkRoute = `Check the service pveproxy on ${name}, the route to it, and its keys address and alive`;
+  if (!hasAnswered) return { why: "It has never passed this liveness check", hands: checkRoute, commands };
+  const { isHostAlive, living, machines } = await readGuests(name, ports, signal);
+  if (isHostAlive || living.length > 0) return { why: "Its guests or its cluster show that it still runs", hands: checkRoute, commands };
+  const hands = `Check the power supply and the network of ${name}, and restart it manually`;
+  const own = whyOwnHost(host, machines);
+  if (own !== undefined) return { why: `It is never switched off, because ${own}`, hands, commands };
+  if (cannotBeCut(host)) return { why: "Lightsout can only wake it", hands, commands: [lightsout("power on", name)] };
+  const { silent } = (await powerRecord.get(runtime.store, name)) ?? {};
+  if (silent) return { why: `Its power cannot be read: ${silent.why}`, hands, commands };
+  if ((await trustNow(name, runtime.settings, ports.inventory)).inForce !== "observe") return undefined;
+  return { why: "It is in observe mode", commands: [lightsout("trust", name, "ask")] };
+}

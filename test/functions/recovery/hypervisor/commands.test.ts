@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { minutes, runToEnd, withRig } from "#test/ordinary/rig.ts";
+import { allServe, loneHost, plug, threeHosts, watchPower } from "./site.ts";
+
+test("a host is not switched off under its guests without its name, and its plan says so", () =>
+  withRig(loneHost(), async (rig) => {
+    const sent = watchPower(rig);
+    const refusal = /guests are running.*cp-01, w-01.*--confirm pve1/s;
+    expect((await rig.type("lightsout power cycle pve1 --plan")).out).toMatch(refusal);
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(refusal);
+    expect(await runToEnd(rig, "power-off", "power off pve1 --hard")).toMatch(refusal);
+    expect(await runToEnd(rig, "drill", "drill pve1")).toMatch(refusal);
+    expect(sent("pve1")).toEqual([]);
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1 --confirm pve1")).toBe("ok");
+    await allServe(rig);
+    expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["power-off", "power-on"], ["power-on"], ["power-on"]]);
+  }));
+
+test("the guests are read anew: one that has just arrived counts, as does an undeclared one", () =>
+  withRig(threeHosts(), async (rig) => {
+    rig.begin();
+    const { migrate, others } = rig.hypervisors;
+    await migrate("w-01", "pve3", 1000);
+    await migrate("w-02", "pve1", 1000);
+    expect(await runToEnd(rig, "power-off", "power off pve1")).toMatch(/without a drain: w-02\./);
+    others.push({ vmid: 900, node: "pve2", name: "router", type: "lxc", status: "running" });
+    expect(await runToEnd(rig, "power-off", "power off pve2")).toMatch(/without a drain: router\./);
+    others[0].isHidden = true;
+    expect(await runToEnd(rig, "power-off", "power off pve2")).toMatch(/guests that Lightsout cannot see.*VM.Audit/);
+    others.pop();
+    expect(await runToEnd(rig, "power-off", "power off pve2")).toBe("ok");
+    expect(await runToEnd(rig, "power-on", "power on pve2")).toBe("ok");
+  }));
+
+test("Lightsout's own host is not switched off, even by name", () =>
+  withRig(loneHost({ carriesLightsout: true }), async (rig) => {
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1 --hard --confirm pve1")).toMatch(/could not power it on again/);
+  }));
+
+test("a hypervisor is listed, but is no Node, is never installed, and is left out of its pool's commands", () =>
+  withRig(threeHosts({ pool: "general" }), async (rig) => {
+    const sent = watchPower(rig);
+    const { machines } = JSON.parse((await rig.type("lightsout machines --json")).out);
+    expect(machines.find(({ name }) => name === "pve1")).toMatchObject({
+      role: "hypervisor",
+      status: { state: "on" },
+      readiness: { state: "ask", code: "hypervisor" },
+    });
+    expect(await rig.type("lightsout status --check")).toMatchObject({ exit: 0 });
+    for (const verb of ["install", "rebuild", "remove", "recover", "sleep", "upgrade"])
+      expect(await runToEnd(rig, verb, `${verb} pve1`), verb).toMatch(/pve1 is a hypervisor/);
+    expect((await rig.type("lightsout power off --pool general --plan")).out).not.toContain("pve1");
+    expect(sent("pve1")).toEqual([]);
+
+    rig.hypervisors.host("pve1").press("off");
+    await rig.clock.sleep(2 * minutes);
+    const advice = (await rig.type("lightsout why pve1")).out + (await rig.type("lightsout attention")).out;
+    expect(advice).toMatch(/lightsout (power on|approve \S+ --confirm) pve1/);
+    expect(advice).not.toMatch(/lightsout (install|recover) pve1/);
+  }));
+
+test.for([
+  ["with a BMC", threeHosts(), /^ok$/],
+  ["alone on a plug", loneHost(plug), /^ok$/],
+  ["that names another node", threeHosts({ node: "pve3" }), /While pve1 was off, Proxmox still listed pve3 as online/],
+  ["that names no node", threeHosts({ node: "pve9" }), /no online node named pve9/],
+] as const)("the drill of a host %s checks the link, and leaves the host on", ([, setup, end]) =>
+  withRig(setup, async (rig) => {
+    rig.begin();
+    expect(await runToEnd(rig, "drill", "drill pve1 --confirm pve1")).toMatch(end);
+    expect(rig.hypervisors.host("pve1").up()).toBe(true);
+  }),
+);
+
+test("a cold start begins with the host", () =>
+  withRig(loneHost(), async (rig) => {
+    const sent = watchPower(rig);
+    rig.hypervisors.host("pve1").press("off");
+    await rig.clock.sleep(6 * minutes);
+    expect(await runToEnd(rig, "cold-start", "cold-start")).toBe("ok");
+    await allServe(rig);
+    expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["power-on"], ["power-on"], ["power-on"]]);
+  }));

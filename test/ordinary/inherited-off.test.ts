@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import { powerRecord } from "#events";
+import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
+import { type HostsRig, withHosts } from "./hosts.ts";
+import { minutes } from "./rig.ts";
+
+const declaredHosts = { pve1: {} };
+const isCordonedForFence = async ({ lightsout }: HostsRig): Promise<boolean> =>
+  (await Array.fromAsync(lightsout.worker.runs.newest())).some(
+    (run) => run.function === "node-lost" && run.key === "w-01" && run.obligations.length > 0,
+  );
+
+test.for([true, false])("the VMs of a host that reads Off are fenced in 90 s, and return with it (onboot: %s)", (onboot) =>
+  withHosts({ declaredHosts, layout: { onboot } }, async (rig) => {
+    rig.pve1.press("off");
+    await rig.pass(4 * minutes);
+    expect(rig.movedAt.web).toBeLessThanOrEqual(40_000);
+    expect(rig.movedAt["db-0"]).toBeLessThanOrEqual(90_000);
+    expect(await rig.problems()).toMatchObject([{ what: expect.stringContaining("pve1") }]);
+    rig.pve1.press("on");
+    await rig.untilAllClear();
+  }),
+);
+
+test.for<[string, (rig: HostsRig) => unknown]>([
+  ["is locked by a migration", ({ hypervisors }) => void hypervisors.migrate("w-01", "pve2")],
+  ["has a token without Sys.Audit", ({ hypervisors }) => hypervisors.rights.delete("Sys.Audit")],
+  ["is in a cluster without quorum", ({ hypervisors }) => hypervisors.split("pve3")],
+])("a VM that %s inherits nothing, and the operator is asked", ([, prepare]) =>
+  withHosts({ declaredHosts }, async (rig) => {
+    prepare(rig);
+    rig.pve1.press("off");
+    await rig.pass(5 * minutes);
+    expect(rig.tainted).not.toContain("w-01");
+    expect(JSON.stringify(await rig.problems())).toContain("lightsout attest w-01 off");
+  }),
+);
+
+test("a VM that runs on an unreachable host inherits nothing from the host that is stored for it", () =>
+  withHosts(
+    { declaredHosts, layout: { hosts: { pve1: ["w-01", "w-02"], pve2: [], pve3: ["cp-01"], pve4: [], pve5: [] } } },
+    async (rig) => {
+      const { clock, hypervisors, lightsout, world } = rig;
+      const { store } = lightsout.worker.runtime;
+      const before = await powerRecord.get(store, "w-01");
+      await hypervisors.migrate("w-01", "pve2", 1000);
+      hypervisors.host("pve2").isolate();
+      rig.pve1.press("off");
+      await rig.pass(3 * minutes);
+      expect(rig.tainted).not.toContain("w-01");
+      await powerRecord.change(store, "w-01", () => before);
+      const power = withInheritedOff(hypervisors.portsOf(world.ports, clock), lightsout.worker.runtime);
+      await expect(power.of("w-01").state()).rejects.toThrow("pve2 does not answer");
+      expect(await power.of("w-02").state()).toMatchObject({ state: "off", inheritedFrom: "pve1" });
+    },
+  ));
+
+test("a VM under HA is left to Proxmox, which starts it elsewhere", () =>
+  withHosts({ declaredHosts, layout: { ha: ["w-01"] } }, async (rig) => {
+    const sent = rig.box.writes.length;
+    rig.pve1.press("off");
+    await rig.pass(6 * minutes);
+    expect([rig.tainted.has("w-01"), rig.tainted.has("w-02"), rig.box.isReady(), rig.box.writes.length]).toEqual([false, true, true, sent]);
+  }));
+
+test("the placement is checked again at the taint", () =>
+  withHosts({ declaredHosts }, async (rig) => {
+    rig.pve1.press("off");
+    await rig.until(() => isCordonedForFence(rig));
+    rig.hypervisors.vm("w-01").ha = "started";
+    await rig.pass(10 * minutes);
+    expect([rig.tainted.has("w-01"), rig.box.isReady(), rig.box.node.unschedulable]).toEqual([false, true, false]);
+  }));
+
+test("a BMC that read Off while the host ran proves nothing when the host loses its network", () =>
+  withHosts({ declaredHosts }, async (rig) => {
+    rig.pve1.bmc.reads = { state: "off", raw: "Off" };
+    await rig.pass(3 * minutes);
+    rig.pve1.isolate();
+    await rig.pass(4 * minutes);
+    expect([...rig.tainted]).toEqual([]);
+  }));
+
+test("the host stays off while a fenced VM has pods, and then the operator is asked", () =>
+  withHosts({ declaredHosts }, async (rig) => {
+    const { box, pve1 } = rig;
+    pve1.press("off");
+    await rig.until(() => rig.tainted.has("w-01"));
+    Object.defineProperty(box, "pods", { get: () => [{ name: "stuck-0", owner: "StatefulSet/stuck" }], set: () => undefined });
+    void rig.type("lightsout power on pve1");
+    await rig.pass(9 * minutes);
+    expect(pve1.power()).toBe("off");
+    const { run } = (await rig.problems()).find(({ what }) => what.includes("not known to be freed"));
+    void rig.type(`lightsout approve ${run} --yes`);
+    await rig.until(() => pve1.power() === "on");
+  }));
