@@ -5,12 +5,12 @@
 # With these settings Lightsout runs in observe mode: it only reports what it would do.
 #
 # Never write secrets into this file. Refer to them:  ${env:NAME}  or  ${file:path}
-# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/concepts/configuration.md).
+# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/reference/files.md#loading).
 
 site: home                       # part of every event subject and ID; do not change it later
 
 store: { embedded: { path: ./lightsout.db } }     # a local file; or, for several Lightsout instances:
-# store: nats://10.0.10.5:4222                      # docs/how-to/nats.md: use a dedicated NATS user
+# store: nats://10.0.10.5:4222                      # docs/how-to/two-hosts.md#nats-store: use a dedicated NATS user
 # keep: { audit: 365d, deadLetters: forever }       # default 30d and 90d
 
 http:
@@ -18,7 +18,7 @@ http:
   # tokens:                      #   lightsout token
   #   - { name: me, role: admin, sha256: <the digest>, expires: 2027-06-30 }
   # tls: { cert: ./tls.pem, key: ./tls.key }      # by default Lightsout creates one, except on loopback
-  # url: https://lightsout.home.example           # single sign-on needs it: docs/how-to/single-sign-on.md
+  # url: https://lightsout.home.example           # single sign-on needs it: docs/concepts/security.md#single-sign-on
   # signOn: { issuer: https://auth.home.example, clientId: lightsout, clientSecret: "${env:SIGN_ON_SECRET}", roles: { viewer: [staff] } }
 
 # people:                        # who is notified, and who can approve: docs/how-to/notifications.md
@@ -76,26 +76,26 @@ snapshots:                       # etcd snapshots
 
 storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
-  # No machine is shut down while it holds an iSCSI session (docs/how-to/storage-gates.md):
+  # No machine is shut down while it holds an iSCSI session (docs/concepts/draining.md#storage-gates):
   # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade:
   soak: 10m                      # how long a canary must stay healthy
   within: 30m                    # timeout for each machine
   maxUnavailable: 1              # workers unavailable at once, or a percentage such as 10%; pools can override it
-  # With propose: true, changing the version proposes a rollout for approval (docs/how-to/upgrade-from-git.md).
+  # With propose: true, changing the version proposes a rollout for approval (docs/how-to/upgrades.md#upgrade-from-git).
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
-# ups:                           # shuts pools down on battery, and brings them back: docs/how-to/ups.md
+# ups:                           # shuts pools down on battery, and brings them back: docs/how-to/power-failures.md#ups-shutdown
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
-# alertmanager:                  # docs/how-to/alerts.md
+# alertmanager:                  # docs/how-to/events.md#alerts
 #   url: http://10.0.10.6:9093   # silences a machine's alerts during planned actions and sleep
 #   alerts: { KubeNodeUnreachable: node-lost }    # Lightsout verifies each alert before it acts
 # webhooks: { ci: { secret: "${env:CI_WEBHOOK_SECRET}", events: [scale-up-requested] } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without approval
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
-# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler manages the pools that have scale set (docs/how-to/cluster-autoscaler.md)
-# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/how-to/nats-events.md
-# mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/how-to/home-assistant.md
-# bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # creates a subscription on each BMC (docs/how-to/bmc-events.md)
+# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler manages the pools that have scale set (docs/how-to/scaling.md#cluster-autoscaler)
+# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/how-to/events.md#nats
+# mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/how-to/events.md#home-assistant
+# bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # creates a subscription on each BMC (docs/how-to/bmcs.md#bmc-events)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }
 
 defaults:                        # default settings for all machines
@@ -120,7 +120,7 @@ pools:
     bootTime: 12m                # time from power on to Ready; large machines take long to check their memory
     # offFor: 30s                # minimum off time during a power cycle; default 10s
     patience: 15m
-    # scale: { min: 1 }          # one stays awake; the others sleep until a pod needs them (docs/how-to/scale-on-demand.md)
+    # scale: { min: 1 }          # one stays awake; the others sleep until a pod needs them (docs/how-to/scaling.md#scale-on-demand)
     talos:
       schematic:
         customization:
@@ -153,7 +153,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       password: ${env:CP_01_BMC_PASSWORD}
 
   # HP EliteDesk: no out-of-band control. Lightsout cordons and drains it, and asks you to power it on or off.
-  # With Intel AMT set up, which shares the machine's address (docs/how-to/intel-amt.md):
+  # With Intel AMT set up, which shares the machine's address (docs/how-to/power-methods.md#intel-amt):
   #   bmc: { kind: amt, user: admin, password: "${env:AMT_PASSWORD}" }
   desk-01:
     serial: CZC8257XNL
@@ -182,7 +182,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       address: 10.0.10.31
       password: ${env:R740_01_BMC_PASSWORD}
       tls: { trustOnFirstUse: true }     # or: { ca: ./bmc-ca.pem }, { pin: <sha-256> }; old iDRACs: legacy: true
-    # mains:                     # the outlets that power it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan, command (docs/how-to/plugs-and-pdus.md)
+    # mains:                     # the outlets that power it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan, command (docs/how-to/power-methods.md#plugs-and-pdus)
     #   - { kind: apc, address: 10.0.30.2, outlet: 5, community: "${env:PDU_COMMUNITY}" }
     #   - { kind: apc, address: 10.0.30.3, outlet: 5, community: "${env:PDU_COMMUNITY}" }
 
@@ -209,6 +209,6 @@ machines:                        # or, for many, a CSV file with these keys as c
     address: 10.0.20.51
     bootTime: 2m
     # bmc: { kind: proxmox, address: 10.0.10.50, vmid: 101, user: "lightsout@pve!power", password: "${env:PROXMOX_TOKEN}" }
-    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/how-to/wake-on-lan.md)
+    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/how-to/power-methods.md#wake-on-lan)
     # alive: tcp:22              # liveness check when there is no cluster; or ping, or a URL
     disposable: true             # may be wiped without approval

@@ -6,7 +6,7 @@ body:
     attributes:
       value: |
         Run `lightsout test-bmc <address>`, or `lightsout drill <machine> --transcript bmc.json`.
-        A transcript of a failed test is the most useful kind. See docs/how-to/test-a-bmc.md.
+        A transcript of a failed test is the most useful kind. See docs/how-to/bmcs.md#test-a-bmc.
   - type: textarea
     id: transcript
     attributes:

@@ -8,7 +8,7 @@ import { meaningOf } from "./scalars.ts";
 
 /**
  * Merges a strategic merge patch into the documents like `talosctl machineconfig patch` of the release. For the differences, see
- * docs/concepts/machine-configuration.md. Keys and types are not checked here. The arguments are not changed. Throws `LO_CONFIG_PATCH`.
+ * docs/how-to/machine-configuration.md. Keys and types are not checked here. The arguments are not changed. Throws `LO_CONFIG_PATCH`.
  */
 export const patchDocuments = (base: readonly Document[], patch: readonly Document[], release = releaseOf()): Document[] =>
   patch.reduce<Document[]>((documents, change) => applyOne(documents, change, release), [...base]);

@@ -113,7 +113,7 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
 
   function check(): void {
     if (denied) {
-      const hint = "Give Lightsout's NATS user the permissions in docs/how-to/nats-events.md";
+      const hint = "Give Lightsout's NATS user the permissions in docs/how-to/events.md#nats";
       throw new LightsoutError("LO_STORE_AUTH", `${where}: ${denied.message}`, { hint });
     }
     if (nc.isClosed()) throw new LightsoutError("LO_STORE_CLOSED", `The connection to ${where} is closed`);

@@ -64,7 +64,7 @@ const undeclared = (machine: string, fact: string, key: string) =>
 
 const missingProgram = (machine: string, name: string): RefusedError =>
   new RefusedError(`${machine} boots over HTTP, but the boot server does not have iPXE's ${name}`, {
-    hint: "Set netboot.programs to a folder with that file: see docs/how-to/network-boot.md. Nothing was done",
+    hint: "Set netboot.programs to a folder with that file: see docs/how-to/install-talos.md#network-boot. Nothing was done",
   });
 
 /** The same file names as in the generated dnsmasq configuration. */

@@ -27,7 +27,8 @@ export function createWebhookReceiver(
   return async (name, request) => {
     const { events, secret } = known.get(name) ?? stranger;
     const verified = verifyWebhook(secret, { ...request, now: clock.now() });
-    if ("refused" in verified) throw forbidden(verified.refused, "Check the sender's name, secret and clock: docs/how-to/webhooks.md");
+    if ("refused" in verified)
+      throw forbidden(verified.refused, "Check the sender's name, secret and clock: docs/how-to/events.md#webhooks");
     const { data: event } = message.safeParse(jsonOf(request.body));
     if (!event) throw new LightsoutError("LO_EVENT_INVALID", "The body is not an event", { hint: 'Send {"type": "…", "data": {…}}' });
     if (!events.includes(event.type))

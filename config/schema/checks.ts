@@ -31,7 +31,7 @@ const condition = value(
   (given) => {
     const compiled = compileCondition(given);
     const fix =
-      "Write CEL with object, status, machine and node, such as status.readyReplicas == object.spec.replicas. docs/how-to/checks.md lists the supported functions";
+      "Write CEL with object, status, machine and node, such as status.readyReplicas == object.spec.replicas. docs/how-to/repairs.md#health-checks lists the supported functions";
     return typeof compiled === "string" ? new Refused(`is not a condition: ${compiled}`, fix) : given;
   },
   like(/\S/, "status.readyReplicas == object.spec.replicas"),

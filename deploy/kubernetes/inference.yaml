@@ -1,4 +1,4 @@
-# A model server that scales from zero: a request starts its pod, and the pod wakes a machine. See docs/how-to/inference.md.
+# A model server that scales from zero: a request starts its pod, and the pod wakes a machine. See docs/how-to/scaling.md#inference-requests.
 # Needs KEDA and its HTTP add-on 0.14 or newer in the namespace keda. Clients use http://llm-front.inference:8080/v1.
 apiVersion: v1
 kind: Namespace

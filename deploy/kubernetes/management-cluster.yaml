@@ -1,4 +1,4 @@
-# Lightsout in a management cluster: docs/how-to/management-cluster.md. Never apply this to a cluster that Lightsout recovers, because it would go down with it.
+# Lightsout in a management cluster: docs/getting-started/install.md#in-a-management-cluster. Never apply this to a cluster that Lightsout recovers, because it would go down with it.
 # Copy this file, and fill in your image and your lightsout.yaml. Create the Secret `lightsout` yourself.
 apiVersion: v1
 kind: Namespace

@@ -1,4 +1,4 @@
-# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in a dedicated namespace. See docs/how-to/checks.md.
+# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in a dedicated namespace. See docs/how-to/repairs.md#health-checks.
 # Anyone who can create a Job can use the Secrets and service accounts of its namespace, so keep nothing else in it.
 apiVersion: v1
 kind: Namespace

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Creates the users of nats-server.conf with nsc, in this folder, for servers in operator mode. See docs/how-to/nats.md.
+# Creates the users of nats-server.conf with nsc, in this folder, for servers in operator mode. See docs/how-to/two-hosts.md#nats-store.
 #
 #   sh nsc.sh          then start the servers with the file it wrote:   include "lightsout.conf"
 #

@@ -1,4 +1,4 @@
-# The Slack app of one site. docs/how-to/chat-services.md says how to install it.
+# The Slack app of one site. docs/how-to/notifications.md#chat-services says how to install it.
 display_information:
   name: Lightsout
   description: Notifications and approval requests for your machines

@@ -28,7 +28,7 @@ export function checkEventKey(signer: Signer | undefined, noted: Json | undefine
   if (noted === undefined || signer?.fingerprints.includes(String(noted))) return;
   const seen = signer ? "with a different key than this instance" : "but this instance has no key";
   throw new LightsoutError("LO_EVENT_KEY", `the instances of this site sign events ${seen}, so they would reject each other's events`, {
-    hint: "Use the same store.nats.eventKeys on all instances. After a change, list the old key second (docs/how-to/nats.md)",
+    hint: "Use the same store.nats.eventKeys on all instances. After a change, list the old key second (docs/how-to/two-hosts.md#nats-store)",
   });
 }
 

@@ -43,7 +43,8 @@ export default defineRunbook(
     if (snapshot !== undefined && code === "etcd-running")
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });
     if (code === "etcd-failed") {
-      const other = snapshot === undefined ? "" : `. If ${snapshot} is broken, restore another snapshot: docs/how-to/restore-etcd.md`;
+      const other =
+        snapshot === undefined ? "" : `. If ${snapshot} is broken, restore another snapshot: docs/how-to/control-plane.md#restore-etcd`;
       throw new TerminalError(seen, { hint: `talosctl -n ${machine} service etcd${other}` });
     }
     await memberHealthy(machine, step, ports);

@@ -13,7 +13,7 @@ import { peer } from "#test/peers/peer.ts";
 import { codeBlocks, shellBlocks } from "./pages.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const page = "docs/how-to/nats.md";
+const page = "docs/how-to/two-hosts.md";
 
 test("the commands on the page on NATS start three workers on one server", async (context) => {
   const program = peer("nats-server");

@@ -9,7 +9,7 @@ import { shellBlocks } from "#test/docs/pages.ts";
 import type { RackMachine } from "#test/lab/rack.ts";
 import { systemDisk } from "#test/lab/talos-storage.ts";
 
-const commands = (heading: string): string[] => shellBlocks("docs/how-to/add-a-machine.md", heading).join("").trim().split("\n");
+const commands = (heading: string): string[] => shellBlocks("docs/how-to/inventory.md", heading).join("").trim().split("\n");
 const [plan = "", add = ""] = commands("Add it to the inventory");
 
 /** A running site whose worker has a static address, and a blank server that it does not know. */

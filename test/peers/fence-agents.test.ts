@@ -21,7 +21,7 @@ const [ipmiSim, ipmitool, curl] = [peer("ipmi_sim", "openipmi"), peer("ipmitool"
 const nspawn = peer("systemd-nspawn", "systemd-container");
 
 const open = (keys: object) => openOutlet({ kind: "command", ...keys }, { timeoutMs: 60_000 });
-const [guideScript = ""] = shellBlocks("docs/how-to/plugs-and-pdus.md", "Any other switch");
+const [guideScript = ""] = shellBlocks("docs/how-to/power-methods.md", "Any other switch");
 
 describe.skipIf(!dummy)("fence_dummy", () => {
   function start(state: string, options: object = {}) {

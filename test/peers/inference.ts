@@ -74,7 +74,7 @@ export async function startInterceptor(kube: Kubernetes) {
   return { port, requests: () => requests, finish: finished.resolve, coolDown: () => scale(spec.minReplicaCount) };
 }
 
-/** Starts nginx with the recipe's configuration, changed by `edit`, in front of a port. Returns the client of docs/how-to/inference.md. */
+/** Starts nginx with the recipe's configuration, changed by `edit`, in front of a port. Returns the client of docs/how-to/scaling.md#inference-requests. */
 export async function startFront(upstream: number, edit = (text: string) => text): Promise<OpenAI> {
   const [folder, port] = [memoryFolder("lightsout-nginx-"), await freePort()];
   const server = edit(objectOf("ConfigMap").data["default.conf"])

@@ -13,7 +13,7 @@ import { freePort } from "./free-port.ts";
 const run = promisify(execFile);
 export const brokerPassword = "pass-of-the-broker";
 
-/** The rights that docs/how-to/home-assistant.md gives to Lightsout. `reader` has too few, and clients without a login have all. */
+/** The rights that docs/how-to/events.md#home-assistant gives to Lightsout. `reader` has too few, and clients without a login have all. */
 const rights = `topic readwrite #
 user lightsout
 topic readwrite lightsout/home/#

@@ -154,7 +154,7 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
 });
 
 test.skipIf(!boots || !peer("dnsmasq", "dnsmasq-base"))("the how-to on network boot ends with DHCP, TFTP and the boot server", async () => {
-  const page = "docs/how-to/network-boot.md";
+  const page = "docs/how-to/install-talos.md";
   const commands = ["2. Start dnsmasq", "3. Check it"]
     .flatMap((heading) => shellBlocks(page, heading).join("").trim().split("\n"))
     .filter((command) => !command.startsWith("apt-get "));

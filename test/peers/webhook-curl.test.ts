@@ -12,7 +12,7 @@ import { tokens } from "#test/adapters/http/rig.ts";
 import { createSite } from "#test/adapters/triggers/site.ts";
 import { peer } from "./peer.ts";
 
-const page = readFileSync(join(import.meta.dirname, "../../docs/how-to/webhooks.md"), "utf8");
+const page = readFileSync(join(import.meta.dirname, "../../docs/how-to/events.md"), "utf8");
 const [, example = ""] = /```sh\n(body=.*?)```/s.exec(page) ?? [];
 
 test.skipIf(!peer("curl") || !peer("openssl"))("the signed webhook of the docs is accepted, and fails with a wrong secret", async () => {

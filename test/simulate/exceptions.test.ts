@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { files, read } from "../docs/pages.ts";
+import { files, read, section } from "../docs/pages.ts";
 import { exceptionHistories, type ShortHistory } from "./exception-histories.ts";
 import { describeCounts, type ExceptionName, exceptionNames, knownDefects, limitsOfPromises } from "./exceptions.ts";
 import { known } from "./known-kept.ts";
@@ -11,11 +11,10 @@ test("the judge uses exactly the listed exceptions", () => {
 });
 
 test("the manual states each limit beside the promise that it weakens, and each known defect", () => {
-  const [, ...sections] = read("docs/concepts/guarantees.md").split(/^## /m);
-  // Users do not need the simulator's names, so a table for contributors gives each name with the first words of its sentence.
-  const rows = [...read("docs/contributing/tests.md").matchAll(/^\| `([\w-]+)` \| (.+) … \|$/gm)];
-  const nameOf = (limit: string) => rows.find(([, , opening]) => limit.startsWith(opening))?.[1] ?? limit;
-  const stated = sections.map((section) => [section.split("\n", 1)[0], (section.match(/(?<=^- ).+/gm) ?? []).map(nameOf)]);
+  const [, ...promises] = section("docs/concepts/guarantees.md", "Guarantees").split(/^### /m);
+  // Users do not need the simulator's names, so each is in a comment at the end of its line.
+  const nameOf = (limit: string) => /<!-- ([\w-]+) -->$/.exec(limit)?.[1] ?? limit;
+  const stated = promises.map((promise) => [promise.split("\n", 1)[0], (promise.match(/(?<=^- ).+/gm) ?? []).map(nameOf)]);
   expect(Object.fromEntries(stated)).toEqual({ ...limitsOfPromises, "Known defects": knownDefects });
 });
 

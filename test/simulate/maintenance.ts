@@ -26,7 +26,7 @@ export async function prepareMaintenance(world: FakeWorld): Promise<void> {
 
 export const controlPlanesIn = (world: FakeWorld) => world.machines().filter(({ facts }) => facts.role === "control-plane");
 
-/** Removes the data of etcd from a machine, as step 1 of docs/how-to/restore-etcd.md does. */
+/** Removes the data of etcd from a machine, as step 1 of docs/how-to/control-plane.md#restore-etcd does. */
 export function clearEtcd({ etcd }: FakeWorld, { name }: FakeMachine): void {
   const member = etcd.of(name);
   if (member) member.lost = true;

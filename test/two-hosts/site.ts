@@ -1,7 +1,8 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parse } from "yaml";
 import { systemClock } from "#events";
+import { section } from "#test/docs/pages.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 import { createTalosAuthority, type TalosAuthority } from "#test/lab/talos-cert.ts";
 import { fromFile } from "#test/peers/deployed-nats.ts";
@@ -11,7 +12,7 @@ import { addresses, forward, type HostName, ip, startNats, startNetwork, virtual
 
 const machines: RackMachine[] = [1, 2, 3].map((number) => ({ name: `worker-${number}`, bmc: "dell", model: "R740", bootMs: 15_000 }));
 const nodeAddress = (machine: string): string => `10.0.0.${11 + machines.findIndex(({ name }) => name === machine)}`;
-const guide = readFileSync(new URL("../../docs/how-to/two-hosts.md", import.meta.url), "utf8");
+const guide = section("docs/how-to/two-hosts.md", "Two hosts");
 const blockOfGuide = (language: string): string => guide.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 
 /** Starts the lab and the third NATS server, and configures two hosts with the blocks of the guide. The hosts are still off. */

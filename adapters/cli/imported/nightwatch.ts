@@ -23,8 +23,8 @@ function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKin
 
 /** What Nightwatch's other keys mean for Lightsout. */
 const meanings: Readonly<Record<string, string>> = {
-  elastic_eligible: "idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scale-on-demand.md)",
-  wake_policy: "set scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)",
+  elastic_eligible: "idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scaling.md#scale-on-demand)",
+  wake_policy: "set scale: in the pool, so that its machines sleep and wake (docs/how-to/scaling.md#scale-on-demand)",
   labels: "Nightwatch uses them only as a description; set the Node's labels in talos.labels",
   iscsi_initiator_addr: "set it in storage.addresses, and the TrueNAS login in storage.truenas",
   ceph_client_addr: "Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone",

@@ -20,7 +20,9 @@ const handled = z.strictObject({
 });
 
 const notConfigured = (key: string) =>
-  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "See docs/how-to/alerts.md for the configuration" });
+  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, {
+    hint: "See docs/how-to/events.md#alerts for the configuration",
+  });
 
 /** Accepts hints from other programs. */
 export const triggerRoutes: readonly Route[] = [

@@ -9,7 +9,7 @@ export const readiness = named(
   z
     .strictObject({
       state: z.enum(readinessStates),
-      // docs/reference/readiness.md lists the codes.
+      // docs/how-to/drills.md#readiness-codes lists the codes.
       code: z
         .string()
         .exactOptional()

@@ -38,7 +38,7 @@ function kindsOf({ kind: given }: InitOptions): readonly Kind[] {
   if (kind !== undefined) return [kind];
   if (given === "command")
     throw new Failure("usage", "init cannot add an outlet of the kind command", {
-      hint: "Write it under mains, as docs/how-to/plugs-and-pdus.md shows",
+      hint: "Write it under mains, as docs/how-to/power-methods.md#plugs-and-pdus shows",
     });
   throw new Failure("usage", `${shown(given)} is not a kind of BMC or outlet`, { hint: `Use one of ${allKinds.join(", ")}` });
 }

@@ -1,4 +1,4 @@
-# Values for the Helm chart of cluster-autoscaler, with Lightsout as its provider. docs/how-to/cluster-autoscaler.md has the steps.
+# Values for the Helm chart of cluster-autoscaler, with Lightsout as its provider. docs/how-to/scaling.md#cluster-autoscaler has the steps.
 cloudProvider: externalgrpc
 # The chart installs nothing without a name here. The groups come from Lightsout.
 autoDiscovery: { clusterName: lightsout }

@@ -21,7 +21,7 @@ export function missingSettings({ name, role }: Pick<Machine, "name" | "role">, 
   const base = `talos.base.${role === "worker" ? "worker" : "controlPlane"}`;
   const fixes: Readonly<Record<Setting, string>> = {
     address: initCommand(name, "--address <address>"),
-    netboot: "set up the boot server (docs/how-to/network-boot.md), or start the machine from a Talos ISO",
+    netboot: "set up the boot server (docs/how-to/install-talos.md#network-boot), or start the machine from a Talos ISO",
     "talos.talosconfig": "specify a talosconfig with the role os:admin",
     "talos.version": "set the Talos version for the machine, for its pool or globally",
     "talos.base": `set ${base}, or copy the talos.config of a machine: ${initCommand(name, "--like <machine>")}`,

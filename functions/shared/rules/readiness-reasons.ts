@@ -1,4 +1,4 @@
-// Every reason why a machine would not be recovered automatically. To add one, add its line here, and to docs/reference/readiness.md.
+// Every reason why a machine would not be recovered automatically. To add one, add its line here, and to docs/how-to/drills.md#readiness-codes.
 import type { ReadinessClass } from "#adapters/operator/port.ts";
 
 const minutes = 60_000;

@@ -52,7 +52,7 @@ export async function requireNoMember(machine: string, ports: Ports, signal: Abo
 
 const lastMember = (machine: string) =>
   new RefusedError(`${machine} holds the only copy of etcd: wiping it would destroy the cluster`, {
-    hint: "Nothing was done. Take a snapshot, wipe it by hand, install it and restore it: docs/how-to/restore-etcd.md",
+    hint: "Nothing was done. Take a snapshot, wipe it by hand, install it and restore it: docs/how-to/control-plane.md#restore-etcd",
   });
 
 /** Whether the machine's member is healthy enough to leave etcd by itself. */

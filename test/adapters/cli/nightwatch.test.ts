@@ -96,9 +96,9 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
     # Node_3 is renamed to node-3: names have lower-case letters, digits, - and .
     # node-3: its role is not a valid pool name; set pool manually
     # node-3: the connection to its BMC has no TLS, so others on the network can read its password
-    # elastic_eligible of node-1, node-2 is left out: idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scale-on-demand.md)
+    # elastic_eligible of node-1, node-2 is left out: idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scaling.md#scale-on-demand)
     # iscsi_initiator_addr of node-1, node-2 is left out: set it in storage.addresses, and the TrueNAS login in storage.truenas
-    # wake_policy of node-1 is left out: set scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)
+    # wake_policy of node-1 is left out: set scale: in the pool, so that its machines sleep and wake (docs/how-to/scaling.md#scale-on-demand)
     # labels of node-1 is left out: Nightwatch uses them only as a description; set the Node's labels in talos.labels
     # ceph_client_addr of node-2 is left out: Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone
     # bmc.password of node-3 is left out: Lightsout does not know this key

@@ -215,7 +215,7 @@ test("the how-to collects a running site, with its checks and debug log", async 
   await site.run("config", "diff", "gpu-01", "--url", lightsout.url);
   site.write("lightsout.log", lines.join("\n"));
   for (const heading of ["Write a support bundle", "Add a debug log"]) {
-    const args = shellBlocks("docs/how-to/report-a-bug.md", heading).join().trim().split("\n").at(-1).split(" ").slice(2);
+    const args = shellBlocks("docs/troubleshooting/start.md", heading).join().trim().split("\n").at(-1).split(" ").slice(2);
     const bundle = await site.bundle(...args, "--config", file, "--url", lightsout.url);
     expect(bundle.missing).toEqual([]);
     expect(bundle.doctor["gpu-01"]).toContainEqual(expect.objectContaining({ result: "ok" }));

@@ -14,7 +14,7 @@ async function* whole() {
   yield Buffer.from("etcd of revision 7\nwhole");
 }
 
-/** cp-01 was cleared by hand (docs/how-to/restore-etcd.md); cp-02 and cp-03 are off, with the data of the old cluster on their disks. */
+/** cp-01 was cleared by hand (docs/how-to/control-plane.md#restore-etcd); cp-02 and cp-03 are off, with the data of the old cluster on their disks. */
 async function twoOldMembersOff() {
   const rig = await startRig({
     machines: controlPlanes,

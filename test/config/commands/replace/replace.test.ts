@@ -82,7 +82,7 @@ test("the how-to's commands accept a new mainboard, and the machine passes a new
   const { bmc, drill, row, scene, swapBoard, text, type } = await site(context);
   const follow = async (heading: string) => {
     let last = "";
-    for (const line of shellBlocks("docs/how-to/replace-a-mainboard.md", heading).join("").trim().split("\n")) {
+    for (const line of shellBlocks("docs/how-to/maintenance.md", heading).join("").trim().split("\n")) {
       const { exit, out } = await type(line.replace("lightsout ", "").replace("<machine>", "gpu"), ["y", "y"]);
       expect(exit, `${line}\n${out}`).toBe(0);
       last = out;

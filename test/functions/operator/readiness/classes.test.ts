@@ -171,6 +171,6 @@ test("the objection of an unknown guard is a fault, and is listed", () => {
 });
 
 test("the manual lists every code", () => {
-  const page = read("docs/reference/readiness.md");
+  const page = read("docs/how-to/drills.md");
   expect(Object.keys(reasons).filter((key) => !page.includes(`\`${key.split("/")[0]}\``))).toEqual([]);
 });
