@@ -22,6 +22,7 @@ import {
   runResumeRequested,
   scaleUpRequested,
   shadowsBuiltin,
+  shellWord,
   trustChanged,
   whyNotAt,
 } from "#events";
@@ -113,7 +114,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
         "LO_EVENT_INVALID",
         `This approval needs the hypervisor's name ${confirm}, but has ${decision.confirm ?? "none"}`,
         {
-          hint: `lightsout approve ${run} --confirm ${confirm}`,
+          hint: `lightsout approve ${run} --confirm ${shellWord(confirm)}`,
         },
       );
     }

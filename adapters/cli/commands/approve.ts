@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Question, RunDetails } from "#adapters/operator/port.ts";
-import { isObject } from "#plain";
+import { isObject, shellWord } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -38,7 +38,7 @@ export function approveCommand(program: Command, shell: Shell): void {
         shell.say(...questionLines(question), ...plan, ...steps);
         if (!refuse && question.confirm !== undefined && confirm !== question.confirm) {
           throw new Failure("usage", "This approval needs the hypervisor's name", {
-            hint: `lightsout approve ${question.run} --confirm ${question.confirm}`,
+            hint: `lightsout approve ${question.run} --confirm ${shellWord(question.confirm)}`,
           });
         }
         if (!refuse && !yes && !(await agrees(shell))) {

@@ -1,5 +1,5 @@
 import { finderOf, hypervisorsIn } from "#adapters/inventory/port.ts";
-import { RefusedError } from "#events";
+import { RefusedError, shellWord } from "#events";
 import type { Traits } from "../rules/traits.ts";
 import type { Ports } from "./define.ts";
 
@@ -36,6 +36,6 @@ export function portsForRequest(
   if (host === undefined) return ports;
   if (acceptsHypervisor) return portsFor(host, ports);
   throw new RefusedError(`${host} is a hypervisor, so ${operation} does not apply to it`, {
-    hint: `Lightsout only switches and drills it, on its own. If it hangs: lightsout power cycle ${host} --hard`,
+    hint: `Lightsout only switches and drills it, on its own. If it hangs: lightsout power cycle ${shellWord(host)} --hard`,
   });
 }
