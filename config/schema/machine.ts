@@ -68,7 +68,9 @@ const kindOfMachine = {
   coldUpgrade: flag.optional().describe("Reboot through the firmware instead of kexec during upgrades, as with --cold; default false."),
   recordConsole: flag.optional().describe("Keep the serial console open, and save its last lines after a crash; default false."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
-  alive: alive.optional().describe("Liveness check, for a hypervisor or when there is no cluster: ping, a port such as tcp:22, or an HTTP URL."),
+  alive: alive
+    .optional()
+    .describe("Liveness check, for a hypervisor or when there is no cluster: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("Minimum time that the machine stays off during a power cycle; default 10s."),
   cutRestarting: flag
     .optional()
@@ -150,7 +152,9 @@ export const writtenMachine = section({
   address: host.optional().describe("Host name or IP address of the machine's Talos API and kubelet."),
   carriesLightsout: flag
     .optional()
-    .describe("Marks the machine that Lightsout runs on. Lightsout does not power it off. Required for a hypervisor; otherwise default false."),
+    .describe(
+      "Marks the machine that Lightsout runs on. Lightsout does not power it off. Required for a hypervisor; otherwise default false.",
+    ),
 });
 
 export type WrittenMachine = z.output<typeof writtenMachine>;

@@ -18,7 +18,7 @@ export interface Outage {
 const guestStartMs = 5 * minuteMs;
 
 /** The id of the host whose failure explains why a VM is lost. A host that answers explains nothing, because its bridge may be broken. */
-export function failedHostOf(seen: PowerSeen | undefined, now: number): string | undefined {
+function failedHostOf(seen: PowerSeen | undefined, now: number): string | undefined {
   const { endedAt = "", id } = seen?.hostOutage ?? {};
   return silentHostOf(seen)?.id ?? (Math.abs(now - Date.parse(endedAt)) < guestStartMs ? id : undefined);
 }
