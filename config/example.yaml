@@ -18,7 +18,7 @@ http:
   # tokens:                      #   lightsout token
   #   - { name: me, role: admin, sha256: <the digest>, expires: 2027-06-30 }
   # tls: { cert: ./tls.pem, key: ./tls.key }      # by default Lightsout creates one, except on loopback
-  # url: https://lightsout.home.example           # single sign-on needs it: docs/concepts/security.md#single-sign-on
+  # url: https://lightsout.home.example           # single sign-on needs it: docs/how-to/access.md#single-sign-on
   # signOn: { issuer: https://auth.home.example, clientId: lightsout, clientSecret: "${env:SIGN_ON_SECRET}", roles: { viewer: [staff] } }
 
 # people:                        # who is notified, and who can approve: docs/how-to/notifications.md

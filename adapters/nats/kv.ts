@@ -179,8 +179,7 @@ export const isInMemory = ({ storage }: StreamConfig): boolean => storage === St
 export const inMemory = (names: readonly string[]): string =>
   `${listed(names)} ${plural(names.length, "is a bucket", "are buckets")} in memory: what Lightsout keeps there, such as holds and claims, is lost when the servers restart`;
 
-export const moveToDisk =
-  "Stop Lightsout, back the store up, delete its streams and buckets, and restore it (docs/how-to/upgrade-lightsout.md#backups)";
+export const moveToDisk = "Stop Lightsout, back the store up, delete its streams and buckets, and restore it (docs/how-to/backup.md)";
 
 /** Throws `LO_STORE_CONFIG` if the stream of a bucket could lose data that must be kept. */
 export function checkBucket(where: string, name: string, config: StreamConfig, replicas: number): void {

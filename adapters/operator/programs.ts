@@ -40,7 +40,7 @@ const allowedRoutes: readonly (string | undefined)[] = [
 ];
 
 /** The next step after a program was refused. */
-export const askAnOperator = "Ask an operator to do this with their own token. docs/concepts/security.md lists what programs may do";
+export const askAnOperator = "Ask an operator to do this with their own token. docs/how-to/access.md lists what programs may do";
 
 /** Whether a program's token may call an HTTP route. */
 export const isProgramRoute = ({ id, method }: { readonly id?: string; readonly method: string }): boolean =>

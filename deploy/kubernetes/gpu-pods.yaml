@@ -1,4 +1,4 @@
-# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while other pods can still be scheduled there. See docs/how-to/repairs.md#gpu-faults.
+# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while other pods can still be scheduled there. See docs/how-to/gpu-faults.md.
 #
 # The policy gives each new pod that asks for a GPU a node affinity against the label lightsout.dev/no-gpu-pods. It changes no other pod.
 # It needs Kubernetes 1.36. On 1.34 and 1.35, enable the feature gate MutatingAdmissionPolicy and the API

@@ -1,4 +1,4 @@
-# Prometheus configuration for Lightsout; see docs/reference/metrics.md.
+# Prometheus configuration for Lightsout; see docs/how-to/monitoring.md.
 rule_files: [rules.yaml]
 scrape_configs:
   - job_name: lightsout

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; see docs/reference/metrics.md. Scrape all instances of a site in one job whose name contains "lightsout".
+# Alert rules for Prometheus; see docs/how-to/monitoring.md. Scrape all instances of a site in one job whose name contains "lightsout".
 groups:
   - name: lightsout
     rules:

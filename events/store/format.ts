@@ -19,7 +19,7 @@ export function checkFormat(where: string, format: number): void {
   throw new LightsoutError(
     "LO_STORE_NEWER",
     `${where} was written by a newer Lightsout: its format is ${format}, and this version supports up to ${storeFormat}`,
-    { hint: "Run the newer version, or restore a backup made before the upgrade (docs/how-to/upgrade-lightsout.md#backups)" },
+    { hint: "Run the newer version, or restore a backup made before the upgrade (docs/how-to/backup.md)" },
   );
 }
 

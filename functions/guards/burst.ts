@@ -30,7 +30,7 @@ type RecoveryOutcome = { readonly lostTogether: boolean } & (
 
 /**
  * When several machines fail within minutes, one is recovered first and the others wait, because the same cause may keep them all down. If
- * the first does not come back, the others need approval. A requested recovery does not wait.
+ * the first does not come back, the others wait for `recover`. A requested recovery does not wait.
  */
 export function burstGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;

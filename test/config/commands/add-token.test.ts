@@ -14,7 +14,7 @@ import { createRig } from "#test/adapters/http/rig.ts";
 import { shellBlocks } from "#test/docs/pages.ts";
 
 const item = (keys: string) => `{ name: old, ${keys}, sha256: ${tokenDigest("old")} }`;
-const documented = (heading: string) => shellBlocks("docs/concepts/security.md", heading)[0].trim().replace("lightsout ", "");
+const documented = (heading: string) => shellBlocks("docs/how-to/access.md", heading)[0].trim().replace("lightsout ", "");
 
 /** A configuration file, and a command line whose server always has the file's present tokens. */
 function createSite(text = "site: home\n") {
