@@ -50,7 +50,7 @@ export const policies = {
   quiet: quiet
     .optional()
     .describe(
-      "Quiet hours, during which no drill or upgrade starts: a time span such as 22:00-07:00 or Fri 12:00-Mon 09:00, or a list of them.",
+      "Quiet hours, during which drills, upgrades and notifications that are not urgent wait: a time span such as 22:00-07:00 or Fri 12:00-Mon 09:00, or a list of them.",
     ),
   drift: section({
     schedule: cron.optional().describe("When running machines are compared with their declared configuration; default never."),
