@@ -126,6 +126,7 @@ export {
   possibleBoot,
   startTexts,
 } from "./observed/start-signs.ts";
+export { approvalCommand } from "./problems/approval-command.ts";
 export {
   type Action,
   applyManifest,

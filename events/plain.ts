@@ -4,6 +4,7 @@ export { repairLevels } from "./catalogue/repair-levels.ts";
 export { partKinds } from "./observed/hardware.ts";
 export { factoryInstaller, publicFactory, versionPlaceholder } from "./observed/installers.ts";
 export { waitsFor } from "./runs/journal-queries.ts";
+export { nameToConfirm } from "./runs/named-approval.ts";
 export { guardText, runText } from "./runs/run-words.ts";
 export { longStepMs, powerOffMethods, titledReason, undoneIn, undoneWords } from "./runs/step-titles.ts";
 export { summaryWithJournal } from "./runs/summary-with-journal.ts";

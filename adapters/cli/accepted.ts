@@ -98,7 +98,7 @@ function outlook(run: string, begun: Run | undefined, asks: string | undefined):
   if (waiting)
     return [
       paint("yellow", waiting.is === "asked" ? "The run is waiting for approval." : "The run needs your attention."),
-      ...nextLines(run, waiting),
+      ...nextLines(begun.summary, waiting),
     ];
   if (begun?.summary.status === "finished") return [saysOf(begun)];
   return asks === undefined ? [] : [`${asks}. It then waits for: lightsout approve ${run}`];

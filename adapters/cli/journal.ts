@@ -1,6 +1,6 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
 import type { Entry, Obligation, RunSummary, Titled, Verdict } from "#events";
-import { humanDuration, isObject, runText, titledReason, undoneIn, undoneWords } from "#plain";
+import { humanDuration, isObject, nameToConfirm, runText, titledReason, undoneIn, undoneWords } from "#plain";
 import type { Line } from "./layout.ts";
 import { createProgress, type Progress } from "./progress.ts";
 import { paint, timeText } from "./text.ts";
@@ -183,12 +183,15 @@ function outcomeText(result: Extract<Entry, { is: "outcome" }>["result"]): strin
 const speaker = ({ who, door }: { readonly who: string; readonly door?: string }): string =>
   door === undefined ? who : `${who} over ${door}`;
 
-const decideLines = (run: string): string[] => [`To approve: lightsout approve ${run}`, `To decline: lightsout approve ${run} --refuse`];
+const decideLines = (run: string, name: string | undefined): string[] => [
+  `To approve: lightsout approve ${run}${name === undefined ? "" : ` --confirm ${name}`}`,
+  `To decline: lightsout approve ${run} --refuse`,
+];
 
 /** What a person can do next about a run that waits for them. */
-export function nextLines(run: string, waiting: Extract<Entry, { is: "asked" | "parked" }>): string[] {
+export function nextLines({ key, run }: Pick<RunSummary, "key" | "run">, waiting: Extract<Entry, { is: "asked" | "parked" }>): string[] {
   if (waiting.is === "asked") {
-    return [`Approval needed from ${waiting.from}: ${waiting.ask}`, ...decideLines(run)];
+    return [`Approval needed from ${waiting.from}: ${waiting.ask}`, ...decideLines(run, nameToConfirm(waiting.step, key))];
   }
   return [
     `The run is paused at "${stepText(waiting)}": ${waiting.reason}`,

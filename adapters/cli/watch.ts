@@ -73,7 +73,7 @@ export async function watch(
       const waiting = waitsFor(now.journal);
       if (entry.is === "finished") return { exit: entry.status === "ok" ? "ok" : "failed", ...now };
       if (!waiting || waiting.id !== entry.id) continue;
-      shell.say("", ...nextLines(run, waiting));
+      shell.say("", ...nextLines(now.summary, waiting));
       if (options.untilPerson) return { exit: "person", ...now };
     }
     const now = await readRun(shell, run);
@@ -109,7 +109,7 @@ async function watchRollout(shell: Shell, first: RolloutRun, untilPerson: boolea
       if (isOver) shell.say(saysOf(whole));
       if (isOver) return { exit: end?.is === "finished" && end.status === "ok" ? "ok" : "failed", ...whole };
       if (!waiting) continue;
-      shell.say("", ...nextLines(run, waiting));
+      shell.say("", ...nextLines(whole.summary, waiting));
       if (untilPerson) return { exit: "person", ...whole };
     } else if (told !== summary.reason && told !== undefined && isHeldUp(now)) shell.say(`waiting  ${summary.reason}`);
     told = summary.reason;

@@ -2,9 +2,9 @@
 
 import { hypervisorLost } from "../catalogue/power.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
+import { approvalCommand } from "../problems/approval-command.ts";
 import { lightsout } from "../problems/command.ts";
 import type { Advice } from "../problems/suggestion.ts";
-import { nameToConfirm } from "../runs/named-approval.ts";
 import type { RunSummary } from "../runs/runs.ts";
 import { isRecovery } from "../state/incidents.ts";
 import type { SiteRecords } from "./site.ts";
@@ -47,8 +47,7 @@ export function isStoppedMidway(run: RunSummary, site: SiteRecords): boolean {
 
 /** The answers to an approval request. */
 export function adviceForQuestion({ key, run, step }: RunSummary): Advice {
-  const approve = nameToConfirm(step, key) ? lightsout("approve", run, "--confirm", key) : lightsout("approve", run);
-  return { commands: [approve, lightsout("approve", run, "--refuse"), lightsout("show", run)] };
+  return { commands: [approvalCommand(run, step, key), lightsout("approve", run, "--refuse"), lightsout("show", run)] };
 }
 
 /** How to continue a parked run. Only a person can tell which answer is true, unless the step is known to have had no effect. */

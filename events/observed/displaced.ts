@@ -23,6 +23,8 @@ export interface DisplacedWorkload extends Downtime {
   readonly pods: readonly { readonly uid: string; readonly name: string }[];
   /** Their PersistentVolumeClaims, as `namespace/name`. */
   readonly claims: readonly string[];
+  /** It is from an earlier loss that has ended safely, so the machine no longer holds its volumes. */
+  readonly hasLeftSafely?: true;
   /** Since when it no longer waits for the fence or the return of the machine. */
   readonly releasedAt?: number | undefined;
   /** Since when it has had no pod to wait for. */

@@ -58,8 +58,8 @@ export interface PowerSeen {
   readonly silent?: PowerFailure & { readonly since: string };
   /** The host on which a VM was last seen. The VM may have moved, so this never justifies a fence. */
   readonly host?: SeenHost;
-  /** The last silence of a VM's host: the host's id, and when the VM could be read again (ISO 8601). */
-  readonly hostOutage?: { readonly id: string; readonly endedAt: string };
+  /** The last silence of a VM's host: the host's id, when it was noticed, and when the VM could be read again (ISO 8601). */
+  readonly hostOutage?: { readonly id: string; readonly since?: string; readonly endedAt: string };
   /** Set from a false Off until the BMC has followed the machine through a power cycle, or has passed a drill. */
   readonly disproved?: Disproof;
   /** Set while the BMC reports its power state, but not its identity. `bmc` is then an older reading. */

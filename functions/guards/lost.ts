@@ -54,7 +54,9 @@ async function termsOfRun(intent: ActIntent, store: EventStore): Promise<LossQue
 
 /** A forced power-off through the BMC also waits until the BMC responds, unless the outlets show that the machine is off. */
 const mustWait = ({ is }: LossVerdict, intent: ActIntent, ports: Pick<Ports, "inventory">): boolean =>
-  is === "wait" || is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports));
+  is === "wait" ||
+  is === "alive" ||
+  (is === "silent" && intent.verb === "force-off" && !intent.observed.isNeedless && !hasNoMains(intent, ports));
 
 /** Whether the action is the cordon or the first power-off of a recovery. These actions wait while the machine may be booting. */
 function leadsToCut(intent: ActIntent): boolean {

@@ -170,7 +170,10 @@ export function createGuards(
       lastPets: async (machine) => (await lastNodeRecord.get(runtime.store, machine))?.pets,
     }),
     repeatGuard({
-      incidents: cached(clock, followLosses(runtime.store, now)),
+      incidents: cached(
+        clock,
+        followLosses(runtime.store, now, (machine) => ports.inventory.has(machine) && isVm(ports.inventory.machine(machine))),
+      ),
       replicas: (workloads) => ports.cluster.replicas(workloads),
       now,
     }),

@@ -11,6 +11,7 @@ import {
   wordFor,
 } from "#adapters/operator/port.ts";
 import {
+  approvalCommand,
   builtinTypeOf,
   type Claim,
   commandText,
@@ -287,8 +288,9 @@ function resultOf(notable: Why["runs"][number] | undefined, machine: string): st
 }
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */
-function workOf({ function: name, guard, reason, run, status, step, title = step }: RunSummary): string {
-  if (status === "asking") return `${name} needs approval: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: lightsout approve ${run}`;
+function workOf({ function: name, guard, key, reason, run, status, step, title = step }: RunSummary): string {
+  if (status === "asking")
+    return `${name} needs approval: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: ${commandText(approvalCommand(run, step, key))}`;
   if (status === "parked") return `${name} is paused until you check the machine: ${reason}. Next: lightsout show ${run}`;
   if (guard !== undefined) return `${name} is waiting for ${guardText(guard, reason)}`;
   return `${name} is running${reason === title ? `, at the step "${title}"` : `: ${reason}`}`;

@@ -13,11 +13,12 @@ import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { whyTalosIsUnchecked } from "../shared/steps/talos-health.ts";
+import type { Unplugged } from "./steps/ask-to-unplug.ts";
 import { unlessProofWasFalse } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
-import { verifyLoss } from "./steps/silence.ts";
-import { recoverWithoutCut } from "./steps/without-cut.ts";
+import { verifyLoss, verifyLossAgain } from "./steps/silence.ts";
+import { type JudgedLoss, recoverWithoutCut } from "./steps/without-cut.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
@@ -65,11 +66,9 @@ export default defineRunbook(
 
     const evidence = await saveEvidence(machine, found.is !== "unplugged", step, ports);
 
-    // If Lightsout cannot cut the power, an operator unplugs the machine. The recovery ends there, unless the BMC responds again.
-    const loss = await recoverWithoutCut(machine, found, evidence, step, ports);
-    if (!loss) return;
+    const fence = await fenceOrAskOperator(event.data, found, evidence, step, ports);
+    if (!fence) return;
 
-    const fence = await forceOffAndFreePods(event.data, loss, evidence, step, ports);
     await powerOnAfterFence(machine, fence, step, ports);
     const finishChecks = await verifyAndUncordon(machine, evidence, fence, step, ports);
     await reportRecovery(machine, fence, finishChecks, step, ports);
@@ -122,21 +121,45 @@ async function saveEvidence(machine: string, readsBmc: boolean, step: Step, port
 }
 
 /**
+ * Fences the machine. If Lightsout cannot cut the power, an operator unplugs the machine instead. Unless the BMC responds again, the
+ * recovery ends there, and the result is `undefined`.
+ */
+async function fenceOrAskOperator(
+  report: LossReport,
+  found: LossEvidence | Unplugged,
+  evidence: SavedEvidence,
+  step: Step,
+  ports: Ports,
+): Promise<Fence | undefined> {
+  const { machine } = report;
+  let judged = await recoverWithoutCut(machine, { loss: found, round: 1 }, evidence, step, ports);
+  while (judged) {
+    const fence = await forceOffAndFreePods(report, judged, evidence, step, ports);
+    if (fence) return fence;
+    // The machine is a VM that has become unreadable during the fence.
+    const round = judged.round + 1;
+    const loss = await verifyLossAgain(machine, round, step, ports, judged.loss.grace);
+    judged = await recoverWithoutCut(machine, { loss, round }, evidence, step, ports);
+  }
+  return undefined;
+}
+
+/**
  * Cordons the Node and forces the machine off. Only when the machine is confirmed off does the Node get the out-of-service taint, which lets
  * its pods and volumes move. If the machine was off already, somebody may be working on it, so powering it on may need approval.
  */
 async function forceOffAndFreePods(
   report: LossReport,
-  loss: LossEvidence,
+  loss: JudgedLoss,
   evidence: SavedEvidence,
   step: Step,
   ports: Ports,
-): Promise<Fence> {
+): Promise<Fence | undefined> {
   const { machine, openedAt } = report;
   const proofCheckingStep = unlessProofWasFalse(machine, evidence.before.bootId, step, ports);
   const mayPowerOn = (): Promise<boolean> => askIfFoundOff(machine, openedAt, evidence.readings, step, ports);
   const fenced = await fenceLost(machine, loss, proofCheckingStep, ports, mayPowerOn);
-  return { ...fenced, proofCheckingStep };
+  return fenced && { ...fenced, proofCheckingStep };
 }
 
 /** Powers the machine on once it has been off for long enough, unless somebody else has powered it on meanwhile. */

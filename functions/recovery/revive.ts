@@ -2,11 +2,13 @@ import { neverNeedless, RefusedError, reviveRequested, type Step } from "#events
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRevive } from "../shared/previews/power.ts";
+import { proveAlive } from "../shared/steps/alive.ts";
 import { disarmEarlier } from "../shared/steps/arm.ts";
 import { finishRestart, noteRevival } from "../shared/steps/bring-back.ts";
 import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { cordonAndDrain } from "../shared/steps/drain.ts";
+import { startGuests } from "../shared/steps/guests.ts";
 import { agreeToCut, cutMains } from "../shared/steps/mains.ts";
 import type { HowToCut } from "../shared/steps/outlets.ts";
 import { type Before, cordon, noteBefore, orBackInService, proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
@@ -87,7 +89,10 @@ interface Revival {
 async function agreeToRevive(machine: string, restartText: string, step: Step, ports: Ports): Promise<Revival> {
   const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal, restartText);
   const silence = await step.read("see that its BMC is silent", revivable);
-  const ask = `The BMC of ${machine} does not answer (${silence}; ${restartText}). Turn the machine's outlets off and on once, to revive it? A running machine is drained and shut down first.`;
+  const effect = ports.inventory.machine(machine).hypervisor
+    ? "All its guests lose power, without a drain"
+    : "A running machine is drained and shut down first";
+  const ask = `The BMC of ${machine} does not answer (${silence}; ${restartText}). Turn the machine's outlets off and on once, to revive it? ${effect}.`;
   const whileSilentStep = whileBmcIsSilent(machine, step, ports);
   // `whileSilentStep` withdraws the approval request when the BMC responds.
   await agreeToCut(machine, ask, whileSilentStep, ports, { needless: neverNeedless });
@@ -132,6 +137,7 @@ async function returnToDesiredState(machine: string, before: Before, step: Step,
   await switchOn(machine, step, ports);
   await untilTheClusterAnswers(step, ports);
   if (!ports.cluster.absent) await proveReturned(machine, step, ports, before.bootId, before.system);
+  if (ports.inventory.machine(machine).hypervisor) await startGuests(machine, await proveAlive(machine, null, step, ports), step, ports);
   await uncordonWhenBack(machine, {}, step, ports);
   return await untilBmcAnswers(machine, step, ports);
 }

@@ -18,17 +18,24 @@ test.for([undefined, "pve1", "pve2"])("a dead host is one problem, and its state
   }),
 );
 
-// The evicted pod goes to w-04. On w-03 it would be suspected of causing both failures.
-test("a VM on another host is recovered while one host hangs", () =>
-  withHosts({ layout: { hosts: { pve1: ["cp-01", "w-01", "w-02"], pve2: ["cp-02", "w-03"], pve3: ["cp-03", "w-04"] } } }, async (rig) => {
+test.for(["hangs", "is back"])("a VM that has taken a pod from a failed host is recovered without approval while that host %s", (state) =>
+  withHosts({ layout: { onboot: true } }, async (rig) => {
     const other = rig.world.machine("w-03");
     rig.pve1.hang();
     await rig.pass(15 * minutes);
+    expect(other.pods).toMatchObject([{ name: "web" }]);
+    if (state === "is back") {
+      rig.pve1.press("off");
+      rig.pve1.press("on");
+      await rig.untilAllClear();
+    }
     other.hang();
     await rig.pass(8 * minutes);
     expect([other.writes.map(({ verb }) => verb), serves(other)], allMessages(rig)).toEqual([["force-off", "power-on"], true]);
-    expect(await idsOf(rig)).toContain("host-down/pve1");
-  }));
+    expect((await idsOf(rig)).includes("host-down/pve1")).toBe(state === "hangs");
+    expect(allMessages(rig)).not.toContain("Two copies");
+  }),
+);
 
 test.for<[string, (rig: HostsRig) => { isolate(): void }[]]>([
   ["two silent hosts", ({ hypervisors }) => ["pve1", "pve2"].map(hypervisors.host)],

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { powerRecord } from "#events";
+import { powerRecord, readJournal } from "#events";
 import { withInheritedOff } from "#functions/recovery/probes/inherited-off.ts";
+import { approve, plug } from "#test/functions/recovery/hypervisor/site.ts";
 import { type HostsRig, withHosts } from "./hosts.ts";
 import { minutes } from "./rig.ts";
 
@@ -94,3 +95,41 @@ test("the host stays off while a fenced VM has pods, and then the operator is as
     void rig.type(`lightsout approve ${run} --yes`);
     await rig.until(() => pve1.power() === "on");
   }));
+
+test("the VMs of a host inherit Off from its plug, and return after the one approval", () =>
+  withHosts({ declaredHosts: { pve1: plug } }, async (rig) => {
+    for (const outlet of rig.pve1.outlets) outlet.press("off");
+    await rig.pass(4 * minutes);
+    expect(rig.movedAt["db-0"]).toBeLessThanOrEqual(2 * minutes);
+    await approve(rig);
+    await rig.untilAllClear();
+  }));
+
+/** The host is off. Its cord is pulled, which also stops its BMC, as soon as the recovery of w-01 has finished `step`. */
+async function unplugAfter({ lightsout, phones, pve1, until }: HostsRig, step: string): Promise<void> {
+  const { runs, runtime } = lightsout.worker;
+  pve1.press("off");
+  await until(async () => {
+    const run = (await runs.open()).find((one) => one.function === "node-lost" && one.key === "w-01");
+    const { entries = [] } = run ? await readJournal(runtime.store, run.subject) : {};
+    return entries.some((entry) => ["done", "outcome"].includes(entry.is) && entry.step === step);
+  });
+  pve1.feed(false);
+  await until(() => JSON.stringify(phones.all).includes("lightsout attest w-01 off"));
+}
+
+test.for(["nothing on it answers", "power off", "check for Ceph fencing"])(
+  "if the inherited Off lapses after the step %s, the phone offers to attest the VM, and that frees its pods",
+  (step) =>
+    withHosts({ declaredHosts, layout: { onboot: true } }, async (rig) => {
+      await unplugAfter(rig, step);
+      expect(rig.elapsed()).toBeLessThan(6 * minutes);
+      expect(rig.tainted).not.toContain("w-01");
+      await rig.type('lightsout attest w-01 off --reason "it is unplugged"');
+      await rig.pass(minutes);
+      expect(rig.movedAt["db-0"]).toBeDefined();
+      rig.pve1.feed(true);
+      rig.pve1.press("on");
+      await rig.untilAllClear();
+    }),
+);

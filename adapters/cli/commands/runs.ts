@@ -102,7 +102,7 @@ export function showCommand(program: Command, shell: Shell): void {
           "",
           ...(rollout && !all ? [] : journalLines(journal, shell.clock.now(), { all })),
           ...(rollout ? rolloutLines(rollout, saysOf(found)) : []),
-          ...(waiting ? ["", ...nextLines(run, waiting)] : []),
+          ...(waiting ? ["", ...nextLines(summary, waiting)] : []),
         ]);
         return "ok";
       }),

@@ -1,7 +1,7 @@
 import { type Cluster, hasEnded, workloadsOn } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { displacedRecord, type RuntimeContext, timeoutOn } from "#events";
-import { hasSecondWriter } from "../probes/displaced.ts";
+import { createWorkloadReader, hasSecondWriter } from "../probes/displaced.ts";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;
@@ -27,7 +27,7 @@ export function createIsCovered(
     const replicas = await cluster.replicas(workloads, signal, { readyWithout: machine });
     if (!workloads.every((workload) => (replicas.get(workload) ?? 0) > 0)) return false;
     // A pod that shares a volume with the unfenced machine is a danger, not a cover.
-    return !(await hasSecondWriter(await displacedRecord.get(store, machine), cluster, signal));
+    return !(await hasSecondWriter(await displacedRecord.get(store, machine), createWorkloadReader(cluster, signal)));
   }
   return async (machine) => {
     if (!inventory.has(machine)) return false;

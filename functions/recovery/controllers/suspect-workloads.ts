@@ -1,7 +1,17 @@
 import { type Cluster, newcomersOn, type PodView, workloadOf, workloadsOn } from "#adapters/cluster/port.ts";
-import { type BaseContext, bucketCopy, encodeToken, type Incident, type LedgerEntry, minuteMs, onDeviceFailure, timeoutOn } from "#events";
+import {
+  type BaseContext,
+  bucketCopy,
+  encodeToken,
+  type Incident,
+  type LedgerEntry,
+  minuteMs,
+  onDeviceFailure,
+  powerRecord,
+  timeoutOn,
+} from "#events";
 import { podName } from "../rules/fates.ts";
-import { type Departure, precedes, type SuspectWorkload, suspectsOf } from "../rules/suspects.ts";
+import { type Departure, hostThatFailedAt, type Loss, precedes, type SuspectWorkload, suspectsOf } from "../rules/suspects.ts";
 import { evictionRecord } from "./eviction/records.ts";
 
 type Runtime = Pick<BaseContext, "clock" | "picture">;
@@ -13,6 +23,14 @@ const podsWithinMs = 2000;
 const maxExamined = 3;
 
 const failureTimeOf = ({ openedAt, silentSince = openedAt }: Incident): number => silentSince;
+
+async function withFailedHosts<Failure extends Omit<Loss, "workloads">>(
+  losses: readonly Failure[],
+  picture: Runtime["picture"],
+): Promise<Failure[]> {
+  const seen = await bucketCopy(picture, "seen");
+  return losses.map((loss) => ({ ...loss, failedHost: hostThatFailedAt(loss.failedAt, powerRecord.in(seen, loss.machine)) }));
+}
 
 /** Reads from the fleet picture which workloads have left a machine, by an incident or an early eviction. */
 async function readDepartures({ picture }: Runtime): Promise<Departure[]> {
@@ -28,7 +46,7 @@ async function readDepartures({ picture }: Runtime): Promise<Departure[]> {
     .flatMap(({ evictions, machine }) =>
       evictions.map(({ at, failedAt = at, workloads = [] }) => ({ machine, workloads, failedAt, leftBy: at })),
     );
-  return [...incidents, ...evicted];
+  return await withFailedHosts([...incidents, ...evicted], picture);
 }
 
 /** Of a machine's pods, those that have just come from another failed machine, as `namespace/name`. */
@@ -37,7 +55,8 @@ export async function findJustMoved(machine: string, pods: readonly PodView[], r
   // A pod of unknown age counts as new.
   const young = pods.filter((pod) => newcomersOn([pod], failedAt).newcomers?.length !== 0);
   if (young.length === 0) return new Set();
-  const recent = (await readDepartures(runtime)).filter((earlier) => precedes(earlier, { machine, failedAt }));
+  const failedHost = hostThatFailedAt(failedAt, await powerRecord.inPicture(runtime.picture, machine));
+  const recent = (await readDepartures(runtime)).filter((earlier) => precedes(earlier, { machine, failedAt, failedHost }));
   const cameFrom = (pod: PodView, earlier: Departure): boolean =>
     earlier.workloads.includes(workloadOf(pod)) && (pod.since === undefined || Date.parse(pod.since) >= earlier.failedAt);
   return new Set(young.filter((pod) => recent.some((earlier) => cameFrom(pod, earlier))).map(podName));
@@ -65,7 +84,8 @@ export async function readSuspects(
     const pods = await cluster.pods(machine, timeoutOn(runtime.clock, podsWithinMs)).catch(onDeviceFailure([]));
     return { ...workloadsOn(pods), ...newcomersOn(pods, at) };
   };
-  for (const { open, ...loss } of losses.sort((a, b) => b.failedAt - a.failedAt).slice(0, maxExamined)) {
+  const latest = losses.sort((a, b) => b.failedAt - a.failedAt).slice(0, maxExamined);
+  for (const { open, ...loss } of await withFailedHosts(latest, runtime.picture)) {
     if (!departures.some((earlier) => precedes(earlier, loss))) continue;
     const { workloads = [], newcomers = workloads, suspects: risky = [] } = open ?? (await readWorkloads(loss.machine, loss.failedAt));
     const riskyFirst = newcomers.toSorted((a, b) => Number(risky.includes(b)) - Number(risky.includes(a)));

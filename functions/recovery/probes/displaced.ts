@@ -24,9 +24,8 @@ export function createWorkloadReader(cluster: Cluster, signal: AbortSignal): Wor
 }
 
 /** Whether a pod on another Node uses a ReadWriteOnce volume of this unfenced machine. */
-export async function hasSecondWriter(record: Displaced | undefined, cluster: Cluster, signal: AbortSignal): Promise<boolean> {
+export async function hasSecondWriter(record: Displaced | undefined, read: WorkloadReader): Promise<boolean> {
   if (!record || record.isSafe) return false;
-  const read = createWorkloadReader(cluster, signal);
   for (const workload of record.workloads.filter((one) => isFollowed(one) && one.claims.length > 0))
     if (findSecondWriter(workload, { ...record, ...(await read(workload)) })) return true;
   return false;

@@ -25,10 +25,10 @@ export const isFollowed = ({ endedAt }: DisplacedWorkload): boolean => endedAt =
 
 /** A pod that runs elsewhere with a ReadWriteOnce volume to which the unfenced machine may still be writing. */
 export function findSecondWriter(
-  { claims }: DisplacedWorkload,
+  { claims, hasLeftSafely }: DisplacedWorkload,
   { isSafe, node, replicas, volumes }: Pick<Sighting, "isSafe" | "node" | "replicas" | "volumes">,
 ): Replica | undefined {
-  const exclusive = isSafe ? [] : claims.filter((claim) => volumes.get(claim)?.isExclusive);
+  const exclusive = isSafe || hasLeftSafely ? [] : claims.filter((claim) => volumes.get(claim)?.isExclusive);
   return replicas.find((pod) => pod.node !== node && (pod.isReady || pod.isRunning) && pod.claims.some((one) => exclusive.includes(one)));
 }
 
@@ -48,10 +48,10 @@ function groupPods({ pods, since }: DisplacedWorkload, { isMachineBack, node, re
 
 /** A workload is back when its lost pods are Ready again or replaced. With no pod and no volume to wait for, it was scaled down. */
 export function nextDisplaced(known: DisplacedWorkload, seen: Sighting): DisplacedWorkload {
-  const { claims, pods, since, workload } = known;
+  const { claims, hasLeftSafely, pods, since, workload } = known;
   const { lostCount, node, now } = seen;
   const { ready = [], readySiblings = [], stranded = [], terminating = [], unready = [] } = groupPods(known, seen);
-  const base = { workload, since, pods, claims, isPartial: readySiblings.length > 0 };
+  const base = { workload, since, pods, claims, isPartial: readySiblings.length > 0, ...(hasLeftSafely && { hasLeftSafely }) };
 
   const writer = findSecondWriter(known, seen);
   if (writer) {

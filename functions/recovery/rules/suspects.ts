@@ -1,12 +1,30 @@
 // Finds a workload that moves from one failed machine to the next, and may be the cause of the failures.
 import { newcomerMs, stableWorkload } from "#adapters/cluster/port.ts";
-import { type Command, commandText, humanDuration, listed, program } from "#events";
+import { type Command, commandText, humanDuration, listed, minuteMs, type PowerSeen, program, silentHostOf } from "#events";
 
 /** A failed machine with some of its workloads, as `namespace/Kind/name`. Times are in milliseconds since the epoch. */
 export interface Loss {
   readonly machine: string;
   readonly failedAt: number;
   readonly workloads: readonly string[];
+  /** The id of the hypervisor that has failed with this VM. */
+  readonly failedHost?: string | undefined;
+}
+
+/** A host's silence is noticed within this time. */
+const hostNoticedMs = 3 * minuteMs;
+
+/** The id of a VM's host, if that host was silent when the VM failed. */
+export function hostThatFailedAt(failedAt: number, seen: PowerSeen | undefined): string | undefined {
+  const hadBegun = (since = ""): boolean => Date.parse(since) - hostNoticedMs <= failedAt;
+  const { endedAt = "", id, since } = seen?.hostOutage ?? {};
+  if (hadBegun(since) && failedAt <= Date.parse(endedAt)) return id;
+  return hadBegun(seen?.silent?.since) ? silentHostOf(seen)?.id : undefined;
+}
+
+/** A failed host explains the loss of its VMs. But if a second host fails too, a workload may be crashing hosts, for example through a GPU. */
+export function mayShareCause({ failedHost: one }: Pick<Loss, "failedHost">, { failedHost: other }: Pick<Loss, "failedHost">): boolean {
+  return one === undefined ? other === undefined : other !== undefined && other !== one;
 }
 
 /** A loss whose workloads have left the machine, at the latest at `leftBy`. */
@@ -23,8 +41,11 @@ export interface SuspectWorkload {
 const togetherMs = 15_000;
 
 /** Whether a pod can have left one machine, and reached the other shortly before that failed too. */
-export const precedes = (earlier: Departure, { failedAt, machine }: Omit<Loss, "workloads">): boolean =>
-  earlier.machine !== machine && failedAt - earlier.failedAt > togetherMs && failedAt - earlier.leftBy < newcomerMs;
+export const precedes = (earlier: Departure, { failedAt, failedHost, machine }: Omit<Loss, "workloads">): boolean =>
+  earlier.machine !== machine &&
+  mayShareCause(earlier, { failedHost }) &&
+  failedAt - earlier.failedAt > togetherMs &&
+  failedAt - earlier.leftBy < newcomerMs;
 
 /**
  * The workloads that had just come from another failed machine. Those with the most failures come first.

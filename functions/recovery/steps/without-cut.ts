@@ -1,7 +1,6 @@
 import type { Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import type { Agents } from "../../shared/rules/journals.ts";
-import type { LossEvidence } from "../../shared/rules/recovery/loss.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
 import { checkRecovered } from "../../shared/steps/checks.ts";
 import { type Before, proveReturned, uncordon } from "../../shared/steps/service.ts";
@@ -9,7 +8,7 @@ import { inAnyBoot } from "../../shared/steps/takes-pods.ts";
 import type { Unplugged } from "./ask-to-unplug.ts";
 import { unlessProofWasFalse } from "./false-proof.ts";
 import { freePodsOfUnplugged, untilPluggedIn } from "./manual-fence.ts";
-import { verifyLossAgain } from "./silence.ts";
+import { type LossWithGrace, verifyLossAgain } from "./silence.ts";
 import { wakeLost } from "./wake-lost.ts";
 
 /** What the machine is verified against when it is back. */
@@ -18,19 +17,24 @@ interface Expected {
   readonly daemonSets: Agents;
 }
 
+/** A verdict on a lost machine. Each new verdict of a run has the next `round`, which tells its steps from earlier ones. */
+export interface JudgedLoss<Loss = LossWithGrace> {
+  readonly loss: Loss;
+  readonly round: number;
+}
+
 /**
  * Recovers a machine whose power Lightsout cannot cut: with one Wake-on-LAN, or with an operator as the fence. Returns the loss if the
  * ordinary recovery must continue instead, and `undefined` if the machine is back in service.
  */
 export async function recoverWithoutCut(
   machine: string,
-  found: LossEvidence | Unplugged,
+  found: JudgedLoss<LossWithGrace | Unplugged>,
   expected: Expected,
   step: Step,
   ports: Ports,
-): Promise<LossEvidence | undefined> {
-  let loss = found;
-  let round = 1;
+): Promise<JudgedLoss | undefined> {
+  let { loss, round } = found;
   if (cannotBeCut(ports.inventory.machine(machine))) {
     const result = await wakeLost(machine, step, ports);
     if (result !== "down") return await returnUnfenced(machine, result === "woken", expected, step, ports);
@@ -46,7 +50,7 @@ export async function recoverWithoutCut(
     }
     loss = await verifyLossAgain(machine, ++round, step, ports);
   }
-  return loss.is === "returned" ? await returnUnfenced(machine, false, expected, step, ports) : loss;
+  return loss.is === "returned" ? await returnUnfenced(machine, false, expected, step, ports) : { loss, round };
 }
 
 /** The machine may only have been disconnected from the network, so a new boot is not required. */

@@ -30,9 +30,11 @@ export async function noteDisplaced(store: EventStore, lost: LostReplicas, now: 
     const lease = node.leaseRenewed;
     const isSameLoss = lease !== undefined && known?.lease === lease;
     const kept = known?.workloads.filter(({ endedAt }) => isSameLoss || endedAt === undefined) ?? [];
-    const workloads = new Map<string, DisplacedWorkload>(kept.map((one) => [one.workload, one]));
+    const earlier = !isSameLoss && known?.isSafe && { hasLeftSafely: true as const };
+    const workloads = new Map<string, DisplacedWorkload>(kept.map((one) => [one.workload, { ...one, ...earlier }]));
     for (const [workload, own] of Map.groupBy(replicas, (one) => stableWorkload(one.workload))) {
-      if (isSameLoss && workloads.has(workload)) continue;
+      const noted = workloads.get(workload);
+      if (isSameLoss && noted && !noted.hasLeftSafely) continue;
       const pods = own.map(({ name, uid }) => ({ name, uid }));
       workloads.set(workload, { workload, since, pods, claims: own.flatMap(({ claims }) => claims) });
     }

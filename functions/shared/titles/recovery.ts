@@ -117,6 +117,7 @@ export const recoveryTitles: TitleTable = {
     "wait again before {text}: {step}": "$2 (after new signs of life)",
     "the proof was false: {step}": "$1 (after a false reading)",
     "manual fence {number}: {step}": "$2 (confirmed off)",
+    "fence {number}: {step}": "$2 (after a new check)",
     "without a fence: {step}": "$1 (without fencing)",
     "its BMC answers: {step}": "$1 (the BMC responds again)",
     "before the last check: {step}": "$1 (before the last check)",

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { mirrorProblems } from "#adapters/machineconfig/rules/boot-mirror.ts";
 import { planEvent, stableId } from "#events";
 import { createRuns } from "#events/runs/runs.ts";
 import csrApprover from "#functions/control-plane/csr-approver.ts";
@@ -134,6 +135,12 @@ describe("refuses before anybody is asked:", () => {
         world.configs.wrong.set("gpu-02", [{ code: "x", level: "error", path: "machine.token", message: "it is missing", fix: "Give it" }]);
       },
       "The cluster cannot be created: gpu-01 is on and may be in use: power On, and its Talos does not answer; gpu-02: machine.token: it is missing",
+    ],
+    [
+      "a configuration that installs on a mirror",
+      named(["cp-01"], { role: "control-plane" }),
+      ({ world }) => world.configs.wrong.set("cp-01", mirrorProblems([{ machine: { install: { disk: "/dev/md0" } } }])),
+      "/dev/md0 selects a RAID mirror",
     ],
     ["no control plane", named(["gpu-01"]), () => undefined, "no control plane is declared"],
     [

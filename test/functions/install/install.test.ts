@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { mirrorProblems } from "#adapters/machineconfig/rules/boot-mirror.ts";
 import { planEvent } from "#events";
 import install from "#functions/install/install.ts";
 import powerOff from "#functions/power/power-off.ts";
@@ -103,6 +104,13 @@ describe("refuses, and touches nothing:", () => {
     rig.box.system.faults.identity = { serial: "SN-OTHER" };
     expect(await refused(rig)).toContain("serial SN-OTHER");
     expect(rig.box.did.apply).toBe(0);
+  });
+
+  test("a configuration that installs on a mirror", async () => {
+    const rig = await cluster({ blank: true, disposable: true });
+    rig.world.configs.wrong.set("gpu-02", mirrorProblems([{ machine: { install: { disk: "/dev/md0" } } }]));
+    expect(await refused(rig)).toMatch(/selects a RAID mirror.*Install it with talosctl/);
+    expect(rig.box.writes).toEqual([]);
   });
 
   test("a wrong configuration", async () => {

@@ -20,12 +20,16 @@ async function playAround(world, store, clock): Promise<void> {
   }
   await clock.sleep(50_000);
   await createIncidents(store).open(machine, "seen to go", clock.now());
+  while (!world.machine(machine).node.unschedulable) await clock.sleep(1000);
+  world.machine("pve1").bmc.silent = true;
+  await clock.sleep(60_000);
+  world.machine("pve1").bmc.silent = false;
   while (world.machine(machine).volumes.length > 0) await clock.sleep(5000);
   await clock.sleep(30_000);
   world.machine("pve1").press("on");
 }
 
-test("a VM whose host is off is tainted once and started once, wherever Lightsout crashes", async () => {
+test("a VM whose host is off is tainted once and started once, wherever Lightsout crashes, although the Off lapses for a minute", async () => {
   const histories = await crashEverywhere(
     nodeLost,
     {
@@ -49,5 +53,6 @@ test("a VM whose host is off is tainted once and started once, wherever Lightsou
     },
     { skipRepeats: true, at: notTheSameLookAgain(1, /append (intent|outcome)/) },
   );
+  expect(JSON.stringify(histories[0].journal)).toContain("fence 2: ");
   expect(histories.length).toBeGreaterThan(5);
 });

@@ -178,3 +178,14 @@ test("a record has no effect on a site without a talosconfig", async () => {
   await site.pass(10);
   expect([site.box.did.off, serves(site)]).toEqual([1, true]);
 });
+
+test("an automatic reboot waits without a cordon, and follows when the route returns", async () => {
+  const site = await behindFirewall({ worker: { repair: "reboot" } });
+  site.box.sickness.begin("startup-taint");
+  await site.pass(30);
+  expect(await runOf(site, "repair")).toMatchObject({ status: "waiting", guard: "out-of-reach" });
+  expect([sent(site), serves(site)]).toEqual([[], true]);
+  site.box.host.isUnrouted = false;
+  await site.pass(10);
+  expect([site.box.did.reboot, serves(site)]).toEqual([1, true]);
+});

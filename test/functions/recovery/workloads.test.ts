@@ -118,6 +118,31 @@ describe("following", () => {
     expect(site.messages()).toContain("Lightsout cannot check whether the workloads of failed machines run again");
   });
 
+  test.each(["before the watch shows it", "as NotReady", "and fails again"])(
+    "a volume that moves because its unfenced machine returns %s raises no alarm",
+    async (how) => {
+      const site = await start(asking);
+      const { box, world } = site;
+      box.isolate();
+      await site.pass(7);
+      if (how === "before the watch shows it") {
+        world.api.watchMs = 90_000;
+        await site.pass(0.3);
+      }
+      if (how === "as NotReady") box.host.sick = "container runtime network not ready: NetworkReady=false";
+      box.isolate(false);
+      await site.until(box.reports);
+      Object.assign(box, { pods: [], volumes: [] });
+      site.moveDatabase().pods = [{ ...database, notReady: true }];
+      for (let seconds = 0; seconds < 300; seconds += 5) {
+        if (how === "and fails again" && seconds === 90) box.isolate();
+        await site.pass(5 / 60);
+        const { workloads } = await displacedRecord.get(site.running.worker.runtime.store, "w-1");
+        expect(workloads.map(({ problem }) => problem)).toEqual([undefined]);
+      }
+    },
+  );
+
   test("a second user of an unfenced machine's volume is reported, and keeps the approval request urgent", async () => {
     const site = await start(asking);
     site.box.isolate();

@@ -15,7 +15,7 @@ import {
 import type { Ports } from "../../../shared/define/define.ts";
 import { attachDowntimes } from "../../../shared/records/outages.ts";
 import { isStale } from "../../../shared/rules/recovery/evidence.ts";
-import { createWorkloadReader, type WorkloadReader } from "../../probes/displaced.ts";
+import { createWorkloadReader, hasSecondWriter, type WorkloadReader } from "../../probes/displaced.ts";
 import { isFollowed, nextDisplaced, stuckAfterMs } from "../../rules/displaced.ts";
 import { findWorkloadProblems } from "./problems.ts";
 
@@ -43,11 +43,15 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
   // A recent record is visited even if its workloads are back, because an early eviction can be over before the outage is logged.
   const isDue = (record: Displaced): boolean => record.workloads.some(isFollowed) || isRecent(record) || !inventory.has(record.machine);
 
-  async function follow(record: Displaced, { lostCounts, nodes, read }: Readings): Promise<void> {
+  async function follow(record: Displaced, { lostCounts, nodes, read }: Readings, signal: AbortSignal): Promise<void> {
     const { machine } = record;
-    const node = nodes.get(record.node);
-    const isMachineBack = node?.ready === "true" && !node.outOfService && !isStale(node, { lastLease: record.lease });
-    const isSafe = record.isSafe || isMachineBack || !node || node.outOfService;
+    // The watch may not show yet that the machine has returned or was fenced. So an alarm needs a Node that was read after the pods.
+    const wouldAlarm = inventory.has(machine) && (await hasSecondWriter(record, read));
+    const node = wouldAlarm ? await cluster.node(machine, signal) : nodes.get(record.node);
+    // A kubelet that returns releases the volumes of evicted pods before its Node is Ready.
+    const reports = (node?.ready === "true" || node?.ready === "false") && !isStale(node, { lastLease: record.lease });
+    const isMachineBack = reports && node.ready === "true" && !node.outOfService;
+    const isSafe = record.isSafe || reports || !node || node.outOfService;
     const workloads: DisplacedWorkload[] = [];
     for (const known of record.workloads) {
       const facts = { node: record.node, isMachineBack, isSafe, lostCount: lostCounts.get(known.workload) ?? 0 };
@@ -78,7 +82,7 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
         if (!seen?.reachable) return earlyMs;
         const nodes = new Map(seen.nodes.map((node) => [node.name, node]));
         const readings = { nodes, read: createWorkloadReader(cluster, signal), lostCounts: countLostPods(due) };
-        await each(due, 4, (record) => follow(record, readings));
+        await each(due, 4, (record) => follow(record, readings, signal));
         return due.some((record) => isRecent(record) && record.workloads.some(isFollowed)) ? earlyMs : minuteMs;
       },
       problems: async () => findWorkloadProblems(await readRecords(), runtime, inventory),

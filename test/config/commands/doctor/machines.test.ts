@@ -236,3 +236,15 @@ test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is w
   pikvm.looseLeds.add("0");
   expect(one(await ask(), "kvm", "BMC")).toMatchObject({ result: "warning", todo: expect.stringContaining("wire") });
 });
+
+test("checks the BMC and the liveness of a hypervisor, and expects no Node or Talos", async () => {
+  const { ask, rack, write } = await examine();
+  const alive = `tcp:${rack.osAddress("gpu-01").kubeletPort}`;
+  const host = { role: "hypervisor", address: "127.0.0.1", node: "pve1", carriesLightsout: false, alive, talos: undefined };
+  write({ moreOf: ({ name }) => (name === "gpu-01" ? host : {}) });
+  const checks = (await ask()).filter(({ subject }) => subject === "gpu-01");
+  expect(complaints(checks)).toEqual([]);
+  expect(one(checks, "gpu-01", "identity").result).toBe("ok");
+  expect(JSON.stringify(checks)).toMatch(/tcp:\S+ responds/);
+  expect(checks.map(({ name }) => name).join()).not.toMatch(/node|talos/i);
+});

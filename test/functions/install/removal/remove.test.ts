@@ -85,6 +85,13 @@ test("where wipes need a second person, so does a removal", async () => {
 const refusals: [string, string, object, (rig: Rig) => unknown, string][] = [
   ["another control plane is down", "cp-01", {}, (rig) => breakSystem(rig, "cp-02"), "etcd could lose quorum"],
   ["two control planes are left", "cp-01", {}, async (rig) => approve(rig, await request(rig, "cp-02")), "not a majority"],
+  [
+    "a boot mirror is to be wiped",
+    "gpu-02",
+    { wipe: true },
+    ({ box }) => box.system.disks.push({ device: "/dev/md127", size: 4e12, found: [], system: true }),
+    "RAID mirror /dev/md127",
+  ],
   ["a dead machine is to be wiped", "gpu-02", { wipe: true }, breakSystem, "without --wipe"],
   [
     "the declared disk is missing",

@@ -2,9 +2,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { machinesOf } from "#config/wire/machines.ts";
 import { createMemoryStore, dayMs, instanceLossRecord } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
+import { createPhones } from "#test/simulate/phones.ts";
 import { configOf, paces, startProcess } from "#test/simulate/process.ts";
 
-const config = configOf({ machines: 3 });
+const plain = configOf({ machines: 3 });
+const config = { ...plain, notify: { ...plain.notify, normal: ["on-call"] } };
 const pace = { ...paces.quick, leases: paces.close.leases };
 
 /** Two instances that have run for six minutes. `a` leads. */
@@ -15,10 +17,12 @@ async function startSite() {
   const store = createMemoryStore({ clock });
   const { api, ports } = createFakeWorld(clock, { machines: machinesOf(config), site: config.site, etcd: true });
   api.watchMs = pace.lookMs.nodes;
+  const phones = createPhones(clock, { kind: "ntfy", people: ["on-call"] });
+  const chats = [phones.chat];
   const log = { fact: () => undefined, note: () => undefined };
   const onTyped = (_, deliver) => deliver(`typed-${clock.mono()}`);
   const start = async (name: string) => {
-    const process = await startProcess({ name, config, store, time, pace, ports, wallOffsetMs: 0, log, sabotage: {}, onTyped });
+    const process = await startProcess({ name, config, store, time, pace, ports, chats, wallOffsetMs: 0, log, sabotage: {}, onTyped });
     onTestFinished(process.kill);
     return process;
   };
@@ -29,7 +33,7 @@ async function startSite() {
   };
   const [a, b] = [await start("a"), await start("b")];
   await after(6);
-  return { a, after, b, start, store };
+  return { a, after, b, phones, start, store };
 }
 
 type Story = (site: Awaited<ReturnType<typeof startSite>>) => Promise<unknown>;
@@ -42,11 +46,12 @@ async function stop(process) {
 }
 
 test("a dead instance is reported after 15 minutes, until one with any name replaces it", async () => {
-  const { a, after, b, start } = await startSite();
+  const { a, after, b, phones, start } = await startSite();
   a.kill();
   expect(await after(14)).toEqual([]);
   expect(await after(5)).toMatchObject(missing);
   expect(JSON.stringify(await b.status())).toContain("only 1 of 2");
+  expect(JSON.stringify(phones.of("on-call"))).toContain("only 1 of 2");
   await start("c");
   expect(await after(4)).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { minutes, runToEnd, withRig } from "#test/ordinary/rig.ts";
-import { allServe, loneHost, plug, threeHosts, watchPower } from "./site.ts";
+import { allServe, loneHost, phoneTexts, plug, threeHosts, until, watchPower } from "./site.ts";
 
 test("a host is not switched off under its guests without its name, and its plan says so", () =>
   withRig(loneHost(), async (rig) => {
@@ -81,3 +81,27 @@ test("a cold start begins with the host", () =>
     await allServe(rig);
     expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["power-on"], ["power-on"], ["power-on"]]);
   }));
+
+test("a host's BMC is restarted under its running guests", () =>
+  withRig(loneHost(), async (rig) => {
+    const sent = watchPower(rig);
+    expect(await runToEnd(rig, "restart-bmc", "restart-bmc pve1")).toBe("ok");
+    expect(rig.hypervisors.host("pve1").writes).toMatchObject([{ verb: "reset-controller" }]);
+    expect(["cp-01", "w-01"].flatMap(sent)).toEqual([]);
+  }));
+
+test.for(["runs", "hangs"])("the silent BMC of a host that %s is revived, and the VMs are started", (state) =>
+  withRig(loneHost({ mains: plug.mains }), async (rig) => {
+    const sent = watchPower(rig);
+    const host = rig.hypervisors.host("pve1");
+    host.bmc.silent = true;
+    if (state === "hangs") {
+      host.hang();
+      await until(rig, "the phone offers a revival", () => phoneTexts(rig).join().includes("lightsout revive pve1"));
+    } else expect(await runToEnd(rig, "revive", "revive pve1")).toMatch(/guests are running.*--confirm pve1/s);
+    expect(sent("pve1")).toEqual([]);
+    expect(await runToEnd(rig, "revive", `revive pve1${state === "runs" ? " --confirm pve1" : ""}`)).toBe("ok");
+    await allServe(rig);
+    expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["mains-off", "mains-on"], ["power-on"], ["power-on"]]);
+  }),
+);

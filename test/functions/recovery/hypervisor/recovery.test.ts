@@ -55,6 +55,10 @@ test("an approval without the name is refused, a declined request is not repeate
     await requestFor(rig);
     expect((await rig.type("lightsout approve pve1 --yes")).out).toMatch(/needs the hypervisor's name/);
     const [{ digest, nonce, run, step }] = JSON.parse((await rig.type("lightsout questions --json")).out).questions;
+    for (const command of ["why pve1", "why w-01", `show ${run}`, "attention"]) {
+      const offers = (await rig.type(`lightsout ${command}`)).out.match(/lightsout approve .*/g);
+      for (const offer of offers) expect(offer, command).toMatch(/--confirm pve1|--refuse/);
+    }
     const decision = { run, step, nonce, digest, approve: true, confirm: "pve2" };
     await expect(rig.lightsout.submit("approval-decided", decision, "wrong")).rejects.toThrow(/needs the hypervisor's name pve1/);
     await rig.type("lightsout approve pve1 --refuse");

@@ -213,6 +213,21 @@ test("finds the Nodes among the VMs of Proxmox", async () => {
   expect(lab.config().machines).toMatchObject([{ name: "vm", bmc: { kind: "proxmox", vmid: vms[1]?.vmid } }]);
 });
 
+test("gives each VM of a Proxmox cluster the address of its own host", async () => {
+  const lab = await site([box("a"), box("b")]);
+  const user = "lightsout@pve!power";
+  const proxmox = await forTest(createProxmox({ ...login, user, hosts: ["a", "b"].map(lab.rack.host) }));
+  proxmox.rights.add("Sys.Audit");
+  proxmox.vms[1].node = "pve2";
+  proxmox.ips.set("pve1", "127.0.0.2").set("pve2", "127.0.0.3");
+  for (const [node, address] of proxmox.ips) await proxmox.listenOn(node, { address, port: proxmox.port });
+  const { out } = await lab.init(`127.0.0.2 127.0.0.3 --kind proxmox --port ${proxmox.port} --user ${user} --password-env BMC_PASSWORD`);
+  expect(
+    lab.config().machines.map(({ bmc }) => bmc?.address),
+    out,
+  ).toEqual(["127.0.0.2", "127.0.0.3"]);
+});
+
 test("keeps Secure Boot, platform and an installer of one's own", async () => {
   const lab = await site([box("signed"), box("own")]);
   const [signed, own] = [lab.rack.talos("signed").os, lab.rack.talos("own").os];
