@@ -54,6 +54,10 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
   ];
   // Telegram's menu has underscores for hyphens.
   const command = all.find(({ name }) => name === first.toLowerCase().replaceAll("_", "-"));
+  if (!command && first.toLowerCase() === "approve")
+    return [
+      "Nothing was done. Use the buttons of the request. If it has no Approve button, open the dashboard or run this command in a terminal.",
+    ];
   if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`), `${helpUsage}: Explain a problem`];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
   const reply = command.words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run(command.words);

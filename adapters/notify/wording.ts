@@ -136,11 +136,16 @@ const words: Words<string> = {
   ready: "Ready",
 };
 
-/** The machine's state in a few words, to follow "is" in a sentence. */
-export const stateOf = ({ status }: MachineRow): string => wordFor(status, words) ?? "not known to be Ready";
+/** A hypervisor has no Node that could be Ready. */
+const isRunningHost = ({ role, status }: MachineRow): boolean =>
+  role === "hypervisor" && status.power === "on" && wordFor(status, words) === undefined;
 
-/** Whether a message would call the machine Ready, and nothing else. */
-export const isInService = ({ status }: MachineRow): boolean => status.states.find((state) => state in words) === "ready";
+/** The machine's state in a few words, to follow "is" in a sentence. */
+export const stateOf = (row: MachineRow): string => wordFor(row.status, words) ?? (isRunningHost(row) ? "on" : "not known to be Ready");
+
+/** Whether a message would call the machine Ready, or a hypervisor on, and nothing else. */
+export const isInService = (row: MachineRow): boolean =>
+  isRunningHost(row) || row.status.states.find((state) => state in words) === "ready";
 
 /** One line for each state, with its machines. */
 export const statesOf = (rows: readonly MachineRow[]): string[] =>

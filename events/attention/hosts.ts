@@ -1,14 +1,15 @@
 // The VMs of a silent host have one problem and one next step, because nothing can be done about them one by one.
 import { hostLabel, type SeenHost, silentHostOf } from "../observed/power.ts";
-import { lightsout } from "../problems/command.ts";
+import { type Action, lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
 import { type Advice, withCommands } from "../problems/suggestion.ts";
 import type { RunSummary } from "../runs/runs.ts";
+import { failedRevival } from "../state/ledger.ts";
 import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from "../state/manual-fence.ts";
 import { minuteMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
 import { adviceForHold, manualStep } from "./advice.ts";
-import { hasBmcAndOutlets } from "./devices.ts";
+import { hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { adviceForQuestion, isRestarting, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -73,6 +74,15 @@ function requestFor({ guests, host: { machine } }: DownHost, site: SiteRecords):
 /** The wait for the fences of its guests is a normal part of a host's restart. */
 const isRestartingHost = (run: RunSummary): boolean => isRestarting(run) || (run.status === "waiting" && run.guard === "fenced-guests");
 
+/** The command that restarts a host at its outlets, if its BMC is silent. */
+function revivalOf({ machine }: SeenHost, site: SiteRecords): Action[] {
+  if (machine === undefined || !hasBmcAndOutlets(machine, site)) return [];
+  const power = site.power.get(machine);
+  return power?.silent && !isRejected(power.silent) && !failedRevival(site.ledger.get(machine), power)
+    ? [lightsout("revive", machine)]
+    : [];
+}
+
 function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const [vm] = guests;
   const { stage = "check" } = fenceOf(vm, site) ?? {};
@@ -84,8 +94,11 @@ function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
   const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestartingHost);
   if (start && (isRestarted || requestFor({ guests, host }, site))) return start;
   if (stage === "unplug")
-    return withCommands(manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)), ...(start?.commands ?? []));
-  return start ?? manualStep(stage === "plug-in" ? "plug-in" : "check-machine", hands, vm);
+    return withCommands(
+      manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)),
+      ...(start?.commands ?? revivalOf(host, site)),
+    );
+  return start ?? manualStep(stage === "plug-in" ? "plug-in" : "check-machine", hands, vm, ...revivalOf(host, site));
 }
 
 /** Whether an operator has fenced the VM, and it has not started with its host. */

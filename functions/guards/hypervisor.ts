@@ -1,4 +1,4 @@
-import { hypervisorsIn } from "#adapters/inventory/port.ts";
+import { hypervisorsIn, type Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessCode, switchesOff, switchesOn, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { type GuestsSeen, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
@@ -49,7 +49,7 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
       ...questions,
     ];
     const action = observed.code === "restarted" ? [] : [isOff ? "power on" : "force off"];
-    const about = ["start its VMs", ...action, ...seen.machines.map(({ name }) => name), ...questions];
+    const about = [...action, "start its VMs", ...seen.machines.map(({ name }) => `guest ${name}`), ...questions];
     return { ...ask(sentences.filter(Boolean).join(". ")), about };
   };
 
@@ -68,7 +68,7 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
       const own = whyOwnHost(inventory.machine(machine), seen?.machines ?? (await lastGuests(machine, ports)));
       if (own !== undefined) return refuse(`${own}, so Lightsout could not power it on again. Switch it manually`);
       if (!seen) return ask(recovers(intent) ? "a hypervisor is recovered only with approval" : "running guests need --confirm");
-      return recoversHypervisor(intent) ? await judgeRecovery(intent, seen, signal) : judgeRequest(intent, seen);
+      return recoversHypervisor(intent) ? await judgeRecovery(intent, seen, signal) : judgeRequest(intent, seen, inventory);
     },
     /** Probes again, because a login to the BMC may take many seconds. A running machine responds at once. */
     async atGate(intent) {
@@ -83,13 +83,25 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
   };
 }
 
-function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen): Answer {
+function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen, inventory: Inventory): Answer {
+  if (intent.verb === "power-off" && !isHostAlive && living.length === 0)
+    return refuse(
+      `it does not respond, so it would ignore a shutdown. To force it off, add --hard: lightsout power cycle ${intent.machine} --hard`,
+    );
   if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the hypervisor's name`);
   const anyway = `To do it anyway: --confirm ${intent.machine}`;
-  if (living.length > 0)
-    return refuse(
-      `these guests are running, and would stop without a drain: ${listed(living)}. Power them off or migrate them first. ${anyway}`,
-    );
+  if (living.length > 0) {
+    const voters = inventory.machines().filter(({ role }) => role === "control-plane");
+    const stopped = voters.filter(({ name }) => living.includes(name)).length;
+    const sentences = [
+      `these guests are running, and would stop without a drain: ${listed(living)}`,
+      stopped > 0 && 2 * stopped >= voters.length && "That would take etcd's quorum",
+      blindSpot !== undefined && `There may be more guests, because ${blindSpot}`,
+      "Power them off or migrate them first",
+      anyway,
+    ];
+    return refuse(sentences.filter(Boolean).join(". "));
+  }
   if (blindSpot === undefined) return allow("all its guests are stopped");
   if (!isHostAlive && byOperator(intent) !== undefined)
     return allow("it is silent with all its known guests, and an operator requested it");

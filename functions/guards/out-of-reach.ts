@@ -45,7 +45,12 @@ export function outOfReachGuard(
         if (!record.isKubeletSilent) return allow("its kubelet answered while the Node was Ready");
         if (cannotBeCut(machine)) return allow("Lightsout cannot force it off");
         if ((await ifAnswered(() => power.of(machine.name).state()))?.state === "off") return allow("it is already off");
-        return { ...ask(`it may still be running its pods: ${why}. Check it before you approve`), about: ["silent-ports"] };
+        return {
+          ...ask(
+            `it may still be running its pods: ${why}. Before you approve, check it through a control plane, with talosctl --endpoints`,
+          ),
+          about: ["silent-ports"],
+        };
       }
       if (node && node.ready !== "true") return allow("its Node is not Ready, so a restart may help");
       if (!(await isTalosSilent(machine, node, talos))) return allow("Talos answers now");

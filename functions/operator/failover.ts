@@ -20,7 +20,7 @@ const shorterPatience = "set a shorter grace period (patience), at the risk of f
 export async function failoverOf({ machine, node, power }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
   const { bmc, cutRestarting, name, offFor } = machine;
   const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
-  if (ports.cluster.absent || !canProveOff(machine)) return undefined;
+  if (ports.cluster.absent || machine.hypervisor || !canProveOff(machine)) return undefined;
   const record = (await ports.history.evidence.of(name)) ?? {};
   const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
   const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;

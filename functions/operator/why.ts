@@ -18,6 +18,7 @@ import {
   displacedRecord,
   downtimeRows,
   guardText,
+  hostLabel,
   humanDuration,
   lightsout,
   nodeReturnedLate,
@@ -35,6 +36,7 @@ import { evictionOf } from "../recovery/controllers/eviction/why.ts";
 import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
 import { whyAwake } from "../scaling/planner/why-awake.ts";
 import { statusOf } from "../shared/fleet/status.ts";
+import { lastGuests } from "../shared/probes/guests.ts";
 import { readVersions } from "../shared/probes/machine-versions.ts";
 import { apiOutageRecord, type MemberState } from "../shared/records/control-plane.ts";
 import { demandsIn } from "../shared/records/scaling.ts";
@@ -113,6 +115,8 @@ export async function explainMachine(
     ...(freeze && { frozen: freeze.reason }),
     ...(attested && { attested: `off, by ${personText(attested.by)} until ${attested.until}: ${attested.reason}` }),
     ...(timed.length > 0 && { timedWakes: timed }),
+    ...(facts.power?.host && { host: hostLabel(facts.power.host) }),
+    ...(machine.hypervisor && { guests: (await lastGuests(name, options.ports)).map((guest) => guest.name) }),
     ...(drill && { drill }),
     ...(failover && { failover }),
     ...(eviction && { eviction }),

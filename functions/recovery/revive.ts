@@ -111,7 +111,8 @@ async function cordonOrDrain(
     if (hard) throw new RefusedError(`${machine} is running, so it must be drained and shut down first`, { hint: "Omit --hard" });
     if (before.bootId !== null) await cordonAndDrain(machine, whileSilentStep, ports);
     await detachedOrAgreed(machine, whileSilentStep, ports);
-  } else if (condition === "hangs") await cordon(machine, whileSilentStep, ports, { unlessAway: hard });
+  } else if (condition === "hangs" && !ports.inventory.machine(machine).hypervisor)
+    await cordon(machine, whileSilentStep, ports, { unlessAway: hard });
 }
 
 /** Shuts a running machine down, and turns its outlets off. A cut that is called off removes this run's cordon. */

@@ -60,7 +60,9 @@ test("a VM under HA is left to Proxmox, which starts it elsewhere", () =>
   withHosts({ declaredHosts, layout: { ha: ["w-01"] } }, async (rig) => {
     const sent = rig.box.writes.length;
     rig.pve1.press("off");
-    await rig.pass(6 * minutes);
+    await rig.until(() => JSON.stringify(rig.phones.all).includes("Proxmox HA should start w-01"));
+    expect(JSON.stringify(rig.phones.all)).not.toContain("lightsout attest");
+    await rig.pass(4 * minutes);
     expect([rig.tainted.has("w-01"), rig.tainted.has("w-02"), rig.box.isReady(), rig.box.writes.length]).toEqual([false, true, true, sent]);
   }));
 
@@ -128,6 +130,7 @@ test.for(["nothing on it answers", "power off", "check for Ceph fencing"])(
       await rig.type('lightsout attest w-01 off --reason "it is unplugged"');
       await rig.pass(minutes);
       expect(rig.movedAt["db-0"]).toBeDefined();
+      expect(await rig.problems()).toMatchObject([{ id: "host-down/pve1" }]);
       rig.pve1.feed(true);
       rig.pve1.press("on");
       await rig.untilAllClear();

@@ -97,6 +97,8 @@ function lines(why: Why, all: boolean): Line[] {
       refusedBoots.map(({ address, at, why }) => `${at} to ${address}: ${why}`),
     ),
     ...field("desired", [wantText(ledger)]),
+    ...field("host", [why.host]),
+    ...field("guests", [why.guests?.join(", ")]),
     ...field("Talos", [versionText(versions, "talos")]),
     ...field("Kubernetes", [versionText(versions, "kubernetes")]),
     ...ways.flatMap((way) => field(way.key === "bmc" ? "BMC" : "outlets", [`${way.name}: ${wayText(way)}`])),

@@ -37,6 +37,8 @@ export const why = named(
         "who confirmed that the machine is off, if its BMC cannot report that, until when the confirmation is valid, and why",
       ),
       timedWakes: z.array(z.string()).exactOptional().describe("what each of the machine's timed wakes does, soonest first"),
+      host: z.string().exactOptional().describe("the host on which a VM was last seen"),
+      guests: z.array(z.string()).exactOptional().describe("the machines that were last seen on a hypervisor"),
       drill: drill.exactOptional(),
       failover: z
         .strictObject({

@@ -4,7 +4,7 @@ import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
 import { createPassword } from "../password.ts";
 
-export const mayStillRun = "The VM's node does not answer, and the VM may still run there";
+export const mayStillRun = "The VM may still run on its unreachable host";
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
@@ -17,7 +17,7 @@ export interface Api {
 /** Talks to one node, which passes requests on to the others. `user` is the id of a token (`user@realm!name`), and `password` its secret. */
 export function createApi(options: HttpDevice): Api {
   const { machine, user } = options;
-  const http = createConnection(options);
+  const http = createConnection({ ...options, whenSilent: "Check the Proxmox host's address, power and network" });
   const governor = createGovernor(options);
   const token = createPassword(options);
 

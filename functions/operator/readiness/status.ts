@@ -2,6 +2,8 @@ import { allMachines } from "#adapters/inventory/port.ts";
 import { type OperatorApi, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
 import {
   type AttentionEntry,
+  type BucketCopy,
+  bucketCopy,
   type Clock,
   controllerHealth,
   createRuns,
@@ -12,6 +14,7 @@ import {
   mapInSlices,
   withinOr,
 } from "#events";
+import { hypervisorRecord } from "../../recovery/controllers/hypervisors.ts";
 import { waitsForPerson } from "../../shared/fleet/fleet.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isFault, readinessFor } from "./classify.ts";
@@ -33,10 +36,11 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     ok: health.value?.ok === true && !attention.error,
     detail: health.error ?? attention.error ?? health.value?.detail ?? "",
   };
-  const readFleet = async () => Promise.all([surveyReadiness(sources), createRuns(await picture.read()).open(), sources.frozen()]);
+  const readFleet = async () =>
+    Promise.all([surveyReadiness(sources), createRuns(await picture.read()).open(), sources.frozen(), bucketCopy(picture, "seen")]);
   // Without the store, the fleet picture would go on showing old readings.
   const fleet = store.ok ? await attempt(clock, surveyTimeoutMs, readFleet()) : {};
-  const [surveyed, runs, freeze] = fleet.value ?? [];
+  const [surveyed, runs, freeze, seen] = fleet.value ?? [];
   const unread = store.ok
     ? readinessFor({ state: "unknown", key: "unchecked", reason: `Lightsout cannot read the state of its machines: ${fleet.error}` })
     : readinessFor({ state: "blocked", key: "store", reason: `Lightsout cannot use its store: ${store.detail}` });
@@ -46,7 +50,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const problems = attention.value ?? localProblems.addTo([]);
   const controllers = controllerHealth(runtime);
   const broken = controllers.find(isBroken);
-  const services = await mapInSlices(clock, surveyed ?? [], ({ facts }) => serviceOf(facts));
+  const services = await mapInSlices(clock, surveyed ?? [], ({ facts }) => serviceOf(facts, seen));
   const open = problems.filter(({ severity }) => severity !== "news");
   const problem = open.find((entry) => !isDrift(entry));
   const drift = open.find(isDrift);
@@ -114,8 +118,10 @@ async function attempt<Value>(clock: Clock, timeoutMs: number, reading: Promise<
 
 type Service = Exclude<keyof SiteStatus["machines"], "total">;
 
-function serviceOf(facts: MachineFacts): Service {
+function serviceOf(facts: MachineFacts, seen: BucketCopy<"seen"> | undefined): Service {
   if (!shouldServe(facts)) return "off";
+  const host = facts.machine.hypervisor && seen && hypervisorRecord.in(seen, facts.machine.name);
+  if (host) return host.silentSince === undefined ? "serving" : "notServing";
   if (facts.cluster !== "answers") return "unknown";
   const { diagnosis, node } = statusOf(facts);
   return node === "ready" && !diagnosis?.lasting ? "serving" : "notServing";

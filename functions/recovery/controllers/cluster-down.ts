@@ -1,4 +1,5 @@
 import {
+  bucketCopy,
   createSeenHealthy,
   dayMs,
   type LedgerEntry,
@@ -8,18 +9,26 @@ import {
   type Problem,
   patienceMs,
   plural,
+  powerRecord,
   type RuntimeContext,
+  silentHostOf,
 } from "#events";
 import { quorumLoss } from "../../control-plane/controllers/etcd-problems.ts";
 import { apiOutageRecord, lastEtcdReading, type MemberState } from "../../shared/records/control-plane.ts";
 
 /** Adds the control planes that do not respond, and what happens to each. */
-function withSilent(problem: Problem, silent: readonly (readonly [string, MemberState])[]): Problem {
+function withSilent(
+  problem: Problem,
+  silent: readonly (readonly [string, MemberState])[],
+  hasSilentHost: (machine: string) => boolean,
+): Problem {
   const machines = silent.map(([machine]) => machine);
   if (machines.length === 0) return problem;
   const runs = new Set(silent.flatMap(([, { recoveredBy }]) => recoveredBy ?? []));
   // A forced power cycle would interrupt the boot of a machine that has started, or is being recovered.
-  const [unattended] = silent.find(([, { isBooting, recoveredBy }]) => recoveredBy === undefined && !isBooting) ?? [];
+  const waiting = silent.flatMap(([machine, { isBooting, recoveredBy }]) => (recoveredBy === undefined && !isBooting ? machine : []));
+  // A VM cannot be switched without its host.
+  const { guests = [], others: [unattended] = [] } = Object.groupBy(waiting, (machine) => (hasSilentHost(machine) ? "guests" : "others"));
   const askedBy = silent.find(([, { awaits }]) => awaits === "approval")?.[1].proposal?.run;
   const { hands: _, ...withoutHands } = problem;
   return {
@@ -34,6 +43,7 @@ function withSilent(problem: Problem, silent: readonly (readonly [string, Member
     why: [problem.why ?? [], silent.map(([machine, { note }]) => `${machine}: ${note}`)].flat().join(". "),
     commands: [
       ...[...runs].map((run) => lightsout("show", run)),
+      ...guests.slice(0, 1).map((vm) => lightsout("why", vm)),
       ...problem.commands,
       ...(unattended === undefined ? [] : [lightsout("power cycle", unattended, "--hard", "--confirm", unattended)]),
     ],
@@ -66,11 +76,13 @@ export async function clusterDown(
   const outage = await apiOutageRecord.inPicture(picture);
   const isMeantOff = (name: string): boolean => off.some(({ machine }) => machine === name);
   const silent = Object.entries(outage?.members ?? {}).filter(([name, { note }]) => note !== undefined && !isMeantOff(name));
-  if (off.length === 0) return withSilent(unexplained, silent);
+  const seen = await bucketCopy(picture, "seen");
+  const hasSilentHost = (name: string): boolean => !placeOf(name)?.mains && silentHostOf(powerRecord.in(seen, name)) !== undefined;
+  if (off.length === 0) return withSilent(unexplained, silent, hasSilentHost);
   const names = off.map(({ machine }) => machine).toSorted();
   const served = await createSeenHealthy(await picture.read(), clock).all();
   const all = new Set([...names, ...served.keys().filter(isControlPlane)]);
-  if (2 * off.length < all.size) return withSilent(unexplained, silent);
+  if (2 * off.length < all.size) return withSilent(unexplained, silent, hasSilentHost);
 
   const { hands: _, ...problem } = unexplained;
   const shed = off.flatMap(({ machine, shed }) => (shed ? machine : [])).toSorted();

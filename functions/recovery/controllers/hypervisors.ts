@@ -48,8 +48,8 @@ interface Silence {
   readonly boot: string | undefined;
 }
 
-/** Why no recovery is requested. */
-type Obstacle = Pick<Problem, "why" | "hands" | "commands">;
+/** Why no recovery is requested. With `host-down`, the problem of that kind already says what to do. */
+type Obstacle = Pick<Problem, "why" | "hands" | "commands"> | "host-down";
 
 const silencesOf = defineTimers(() => new Map<string, Silence>());
 
@@ -130,7 +130,9 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
       return hosts.flatMap(({ alive, name }): Problem | [] => {
         const obstacle = obstacles.get(name);
         const what = `The hypervisor ${name} does not respond at ${alive}, and Lightsout will not restart it`;
-        return obstacle ? { kind: "hypervisor", subject: name, severity: "normal", machines: [name], what, ...obstacle } : [];
+        return typeof obstacle === "object"
+          ? { kind: "hypervisor", subject: name, severity: "normal", machines: [name], what, ...obstacle }
+          : [];
       });
     },
   };
@@ -154,6 +156,7 @@ async function findObstacle(
   if (own !== undefined) return { why: `It is never switched off, because ${own}`, hands, commands };
   if (cannotBeCut(host)) return { why: "Lightsout can only wake it", hands, commands: [lightsout("power on", name)] };
   const { silent } = (await powerRecord.get(runtime.store, name)) ?? {};
+  if (silent && !silent.cause && machines.length > 0) return "host-down";
   if (silent) return { why: `Its power cannot be read: ${silent.why}`, hands, commands };
   if ((await trustNow(name, runtime.settings, ports.inventory)).inForce !== "observe") return undefined;
   return { why: "It is in observe mode", commands: [lightsout("trust", name, "ask")] };

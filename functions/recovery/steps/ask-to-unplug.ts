@@ -1,12 +1,12 @@
 // While a recovery waits for a machine whose power it cannot cut, it asks an operator to unplug the machine. The request is no approval
 // request, so that no button and no `approve` can answer it.
-import { answerOrReason, elapsedBetween, type ManualFence, minuteMs, present, StalledError, type Step } from "#events";
+import { answerOrReason, elapsedBetween, ifAnswered, type ManualFence, minuteMs, present, StalledError, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { hasPowerControl } from "../../shared/probes/lost.ts";
 import { requireOutlets } from "../../shared/probes/mains.ts";
 import { watchesOf } from "../../shared/probes/watcher.ts";
 import type { LossVerdict } from "../../shared/rules/recovery/loss.ts";
-import { cannotBeCut } from "../../shared/rules/ways.ts";
+import { cannotBeCut, isVm } from "../../shared/rules/ways.ts";
 import { ifQuick, readStuckPods } from "../probes/manual-fence.ts";
 
 type Cause = ManualFence["cause"];
@@ -19,6 +19,8 @@ type AskToUnplug = (reading: Promise<LossVerdict>, signal: AbortSignal) => Promi
 
 /** A BMC that has only missed a few calls is no reason to send somebody to the machine. */
 const leastSilenceMs = minuteMs;
+/** Proxmox HA needs two minutes and a boot. */
+const haRestartMs = 5 * minuteMs;
 const podsEveryMs = minuteMs;
 
 const waitTexts: Readonly<Record<Cause, string>> = {
@@ -50,9 +52,19 @@ async function causeOf(
   return facts.bmc && ((await outletsAnswer()) || (await outletsAnswer())) ? undefined : "silent-outlets";
 }
 
-async function hasJustGoneSilent(machine: string, { history }: Ports): Promise<boolean> {
+async function hasJustGoneSilent(machine: string, { history }: Ports, withinMs = leastSilenceMs): Promise<boolean> {
   const now = history.moment();
-  return Math.abs(elapsedBetween((await history.life(machine))?.silentSince ?? now, now)) < leastSilenceMs;
+  return Math.abs(elapsedBetween((await history.life(machine))?.silentSince ?? now, now)) < withinMs;
+}
+
+/** Nobody is asked to confirm that a VM is off while it is about to start elsewhere. */
+async function whyLeftToHa(machine: string, ports: Ports, signal: AbortSignal): Promise<string | undefined> {
+  if (!isVm(ports.inventory.machine(machine)) || !(await hasJustGoneSilent(machine, ports, haRestartMs))) return undefined;
+  if ((await ports.manualFences.of(machine))?.fenceRequest !== undefined) return undefined;
+  const placement = await ifAnswered(() => ports.power.of(machine).placement?.(signal), signal);
+  return placement?.ha !== undefined && placement.isQuorate !== false
+    ? `Proxmox HA should start ${machine} on another host soon`
+    : undefined;
 }
 
 /** Creates the part of a probe that keeps the request to the operator up to date. */
@@ -67,7 +79,7 @@ export function createAskToUnplug(machine: string, isAfterWake: boolean, step: S
     if (!stuck || history.mono() - stuck.readAt >= podsEveryMs)
       stuck = { pods: await readStuckPods(machine, ports, signal), readAt: history.mono() };
     const { pods } = stuck;
-    const obstacle = await manualFences.obstacle(machine);
+    const obstacle = (await manualFences.obstacle(machine)) ?? (pods.length > 0 ? await whyLeftToHa(machine, ports, signal) : undefined);
     const isConfirmed = (await manualFences.attestation(machine)) === "confirms";
     const asks = pods.length > 0 && obstacle === undefined;
     const stage = isConfirmed ? "confirmed" : asks ? "unplug" : "check";

@@ -21,13 +21,13 @@ export async function readVersions(sources: {
   const { picture } = sources.runtime;
   const { configs } = sources.ports;
   const [seen, learned] = await Promise.all([bucketCopy(picture, "seen"), picture.records<Learned>("capacity")]);
-  return ({ machine: { name }, node }, status) => {
+  return ({ machine: { hypervisor, name }, node }, status) => {
     const serves = status.node === "ready";
     const sleep = serves ? undefined : learned.get(learnedKey(name))?.value.sleep;
     // If the Node is not Ready, the machine may have booted another version since the Node's last report, so prefer the version from Talos.
     const booted = () => sleep?.system?.version ?? talosRecord.in(seen, name)?.boot?.version;
     const onNode = talosVersionIn(node?.osImage || sleep?.osImage);
-    const declared = configs.versions(name);
+    const declared = hypervisor ? undefined : configs.versions(name);
     const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);
     const kubernetes = versionOf(node?.kubeletVersion || sleep?.kubelet, declared?.kubernetes);
     const talosDrift = differs("Talos", talos);

@@ -5,7 +5,7 @@ import { allServe, loneHost, phoneTexts, plug, threeHosts, until, watchPower } f
 test("a host is not switched off under its guests without its name, and its plan says so", () =>
   withRig(loneHost(), async (rig) => {
     const sent = watchPower(rig);
-    const refusal = /guests are running.*cp-01, w-01.*--confirm pve1/s;
+    const refusal = /guests are running.*cp-01, w-01.*etcd's quorum.*--confirm pve1/s;
     expect((await rig.type("lightsout power cycle pve1 --plan")).out).toMatch(refusal);
     expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(refusal);
     expect(await runToEnd(rig, "power-off", "power off pve1 --hard")).toMatch(refusal);
@@ -47,6 +47,11 @@ test("a hypervisor is listed, but is no Node, is never installed, and is left ou
       readiness: { state: "ask", code: "hypervisor" },
     });
     expect(await rig.type("lightsout status --check")).toMatchObject({ exit: 0 });
+    expect((await rig.lightsout.status()).machines).toMatchObject({ total: 5, serving: 5 });
+    const { out } = await rig.type("lightsout why pve1");
+    expect(out).toMatch(/guests +w-01/);
+    expect(out).not.toMatch(/Talos|failover/);
+    expect((await rig.type("lightsout why w-01")).out).toMatch(/host +pve1/);
     for (const verb of ["install", "rebuild", "remove", "recover", "sleep", "upgrade"])
       expect(await runToEnd(rig, verb, `${verb} pve1`), verb).toMatch(/pve1 is a hypervisor/);
     expect((await rig.type("lightsout power off --pool general --plan")).out).not.toContain("pve1");

@@ -55,6 +55,7 @@ test("an approval without the name is refused, a declined request is not repeate
     await requestFor(rig);
     expect((await rig.type("lightsout approve pve1 --yes")).out).toMatch(/needs the hypervisor's name/);
     const [{ digest, nonce, run, step }] = JSON.parse((await rig.type("lightsout questions --json")).out).questions;
+    await rig.clock.sleep(minutes);
     for (const command of ["why pve1", "why w-01", `show ${run}`, "attention"]) {
       const offers = (await rig.type(`lightsout ${command}`)).out.match(/lightsout approve .*/g);
       for (const offer of offers) expect(offer, command).toMatch(/--confirm pve1|--refuse/);
@@ -65,6 +66,8 @@ test("an approval without the name is refused, a declined request is not repeate
     await rig.clock.sleep(12 * minutes);
     expect([(await recoveriesOf(rig)).length, sent("pve1")]).toEqual([1, []]);
     expect((await rig.type("lightsout attention")).out).toContain("lightsout power cycle pve1 --hard");
+    expect((await rig.type("lightsout attention")).out).not.toContain("power cycle cp-01");
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(/^refused.*add --hard/s);
     expect(await runToEnd(rig, "power-cycle", "power cycle pve1 --hard")).toBe("ok");
     await allServe(rig);
   }));
@@ -126,6 +129,7 @@ test.for(["hangs", "is switched off"])("in a cluster, a host that %s is back aft
     await allServe(rig);
     expect([sent("pve1"), sent("w-01")]).toEqual([how === "hangs" ? cycle : ["power-on"], ["power-on"]]);
     await rig.clock.sleep(2 * minutes);
+    expect(phoneTexts(rig).join()).toContain("pve1, w-01 are back in service.");
     rig.box.hang();
     await until(rig, "the VM is power-cycled", () => sent("w-01").length === 3);
     expect(rig.world.violations()).toEqual([]);
