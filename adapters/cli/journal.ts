@@ -183,8 +183,8 @@ function outcomeText(result: Extract<Entry, { is: "outcome" }>["result"]): strin
 const speaker = ({ who, door }: { readonly who: string; readonly door?: string }): string =>
   door === undefined ? who : `${who} over ${door}`;
 
-const decideLines = (run: string, name: string | undefined): string[] => [
-  `To approve: lightsout approve ${run}${name === undefined ? "" : ` --confirm ${name}`}`,
+const decideLines = (run: string, machine: string | undefined): string[] => [
+  `To approve: lightsout approve ${run}${machine === undefined ? "" : ` --confirm ${machine}`}`,
   `To decline: lightsout approve ${run} --refuse`,
 ];
 

@@ -104,7 +104,7 @@ function Answer({ confirm, digest, except, from, id, machine, mustType, run, ste
   const terms = isOwn
     ? "You requested this, so another person must approve it."
     : html`For <b>${machine ?? "the plan above"}</b> only, until ${when(until)}. After that, the request expires.`;
-  const offline = html`Lightsout is unreachable. On its host, run: <code>lightsout approve ${run}${confirm && ` --confirm ${confirm}`}</code>`;
+  const offline = html`Lightsout is unreachable. On its host, run: <code>lightsout approve ${run}${confirm && ` --confirm ${machine}`}</code>`;
   return html`<div class="answer">
     ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}
     ${confirm && textField(`This restarts all its guests. Type “${confirm}”`, setTyped)}
