@@ -1,11 +1,12 @@
 import { hypervisorsIn, type Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessCode, switchesOff, switchesOn, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
-import { type GuestsSeen, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
+import { type GuestsSeen, guestsOfUndeclared, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
 import { whatAnswersOn } from "../shared/probes/mains.ts";
-import { byOperator, disrupts, isNameConfirmed, isPreflight, recovers } from "../shared/rules/acts.ts";
+import { byOperator, disrupts, isNameConfirmed, isPreflight, isShedding, recovers } from "../shared/rules/acts.ts";
 import { recoversHypervisor } from "../shared/rules/hypervisor.ts";
 import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
+import { isVm } from "../shared/rules/ways.ts";
 
 /** In `atGate`, the last check before a request is sent, every guard must answer within a second. */
 const gateMs = 700;
@@ -17,13 +18,29 @@ const isPowerAct = (verb: ActVerb): boolean => switchesOff(verb) || switchesOn(v
 export const stopsGuests = (intent: ActIntent): boolean => disrupts(intent) && !(intent.verb === "mains-off" && intent.hasCut);
 
 /**
- * Only with `role: hypervisor`. Allows only power actions on a hypervisor, and never switches off the host that Lightsout runs on. While a
+ * Only with Proxmox. Allows only power actions on a hypervisor, and never switches off the host that Lightsout runs on. While a
  * guest shows life, or a running host may have guests that Lightsout cannot see, an operator must confirm the host's name. The recovery of
- * a hypervisor always asks for approval, and that one request includes the questions of the other guards.
+ * a hypervisor always asks for approval, and that one request includes the questions of the other guards. A host that
+ * is declared without `role: hypervisor` also needs its name while its VMs run.
  */
 export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (intent: ActIntent) => Promise<string[]>): BuiltinGuard {
   const { inventory } = ports;
-  const concerns = ({ machine }: ActIntent): boolean => inventory.machine(machine).hypervisor !== undefined;
+  const isHost = ({ machine }: ActIntent): boolean => inventory.machine(machine).hypervisor !== undefined;
+
+  const mayStopUndeclared = (intent: ActIntent): boolean =>
+    !isPreflight(intent) &&
+    stopsGuests(intent) &&
+    !isShedding(intent) &&
+    !isNameConfirmed(intent) &&
+    !isVm(inventory.machine(intent.machine));
+
+  const judgeUndeclared = async (intent: ActIntent): Promise<Answer> => {
+    const { machine } = intent;
+    const guests = mayStopUndeclared(intent) ? await guestsOfUndeclared(machine, ports, timeoutOn(clock, readMs)) : [];
+    if (guests.length === 0) return allow("not a hypervisor");
+    const risk = `it has the name or address of the Proxmox host of ${listed(guests)}, which would stop without a drain`;
+    return refuse(`${risk}. Set role: hypervisor for it. To do it anyway: --confirm ${machine}`);
+  };
 
   const silentPeers = async (machine: string, signal: AbortSignal): Promise<string[]> => {
     const peers = hypervisorsIn(inventory).filter(({ name }) => name !== machine);
@@ -56,10 +73,10 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
   return {
     name: "hypervisor",
     withdrawsQuestions: true,
-    concerns,
+    concerns: (intent) => isHost(intent) || mayStopUndeclared(intent),
     async check(intent) {
       const { first, machine, observed, verb } = intent;
-      if (!concerns(intent)) return allow("not a hypervisor");
+      if (!isHost(intent)) return await judgeUndeclared(intent);
       if (!isPowerAct(verb)) return refuse("it is a hypervisor, so Lightsout only switches its power");
       const beginsRecovery = recoversHypervisor(intent) && first && switchesOff(verb) && !observed.isNeedless;
       if (!beginsRecovery && !stopsGuests(intent)) return allow("this action stops no guest");
@@ -72,7 +89,7 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
     },
     /** Probes again, because a login to the BMC may take many seconds. A running machine responds at once. */
     async atGate(intent) {
-      if (!concerns(intent) || !stopsGuests(intent) || isNameConfirmed(intent)) return allow("no guest needs to be checked");
+      if (!isHost(intent) || !stopsGuests(intent) || isNameConfirmed(intent)) return allow("no guest needs to be checked");
       const soon = timeoutOn(clock, gateMs);
       const guests = (await lastGuests(intent.machine, ports)).map(({ name }) => name);
       const probes: (() => Promise<unknown>)[] = guests.map((name) => () => whatAnswersOn(name, ports, soon));
@@ -84,12 +101,10 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
 }
 
 function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen, inventory: Inventory): Answer {
-  if (intent.verb === "power-off" && !isHostAlive && living.length === 0)
-    return refuse(
-      `it does not respond, so it would ignore a shutdown. To force it off, add --hard: lightsout power cycle ${intent.machine} --hard`,
-    );
   if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the hypervisor's name`);
   const anyway = `To do it anyway: --confirm ${intent.machine}`;
+  if (intent.verb === "power-off" && !isHostAlive && living.length === 0)
+    return refuse(`it does not respond, and may ignore a shutdown. ${anyway}. To force it off, add --hard`);
   if (living.length > 0) {
     const voters = inventory.machines().filter(({ role }) => role === "control-plane");
     const stopped = voters.filter(({ name }) => living.includes(name)).length;

@@ -117,7 +117,9 @@ export function createGuards(
       inventory: ports.inventory,
       lapsed: options.drills ? undrilled : undefined,
     }),
-    ...(hasHypervisors ? [hypervisorGuard(ports, clock, (intent) => includedQuestions(guards, intent))] : []),
+    ...(hasHypervisors || ports.inventory.machines().some(isVm)
+      ? [hypervisorGuard(ports, clock, (intent) => includedQuestions(guards, intent))]
+      : []),
     selfProtectionGuard(ports.inventory),
     identityGuard({
       inventory: ports.inventory,

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { powerRecord } from "#events";
 import { type HostsRig, withHosts } from "./hosts.ts";
 import { minutes, onCall, serves } from "./rig.ts";
 
@@ -85,4 +86,16 @@ test("a host that gets etcd's quorum through a migration is news that can be acc
     rig.pve1.hang();
     await pass(5 * minutes);
     expect(await idsOf(rig)).toContain("host-down/pve1");
+  }));
+
+test("a healthy host is not blamed for the silence of a VM that has just been moved to it", () =>
+  withHosts({}, async (rig) => {
+    rig.pve1.feed(false);
+    await rig.pass(minutes);
+    const { store } = rig.lightsout.worker.runtime;
+    rig.box.bmc.silent = true;
+    rig.hypervisors.vm("w-01").node = "pve2";
+    await rig.pass(2 * minutes);
+    expect((await powerRecord.get(store, "w-01")).host.name).toBe("pve1");
+    expect(await idsOf(rig)).toEqual(["host-down/pve1"]);
   }));

@@ -22,6 +22,7 @@ import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
 import { checkDependencies } from "./dependencies.ts";
 import { checkEtcd } from "./etcd.ts";
+import { createHostCheck } from "./hypervisor.ts";
 import { checkMains } from "./mains.ts";
 import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
@@ -115,6 +116,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       withinMs,
       now,
     });
+    const checkHost = createHostCheck(inventory, hosts);
     return [
       ...of("configuration", about),
       ...of("this host", host),
@@ -139,7 +141,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
-      ...ofMachines.flatMap(({ found, name }) => of(name, found)),
+      ...ofMachines.flatMap(({ found, name }) => of(name, [...found, ...checkHost(inventory.machine(name))])),
     ];
   } finally {
     await talos.talos?.close();

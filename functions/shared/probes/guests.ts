@@ -1,8 +1,9 @@
 // Reads which guests a declared hypervisor carries, and whether any of them runs. Nothing here justifies a fence.
 import { hypervisorOf, type Inventory, type Machine } from "#adapters/inventory/port.ts";
 import type { HostList } from "#adapters/power/port.ts";
-import { ifAnswered, type VmHost, withTimeout } from "#events";
+import { filterAsync, ifAnswered, type VmHost, withTimeout } from "#events";
 import type { Ports } from "../define/define.ts";
+import { looksLikeHostOf } from "../rules/hypervisor.ts";
 import { isVm } from "../rules/ways.ts";
 import { whatAnswersOn } from "./mains.ts";
 
@@ -101,7 +102,8 @@ export async function readGuests(name: string, ports: Ports, signal: AbortSignal
 }
 
 function blindSpotOf(listing: Listing | undefined): string | undefined {
-  if (listing?.own.hostState !== "online") return "Proxmox does not list it as online";
+  if (!listing) return "no Proxmox host that answers lists it. If Proxmox has another name for it, set its key node";
+  if (listing.own.hostState !== "online") return "Proxmox does not list it as online";
   return listing.list.seesAllGuests ? undefined : "the Proxmox token lacks VM.Audit on /vms";
 }
 
@@ -109,6 +111,17 @@ function readyAmong(machines: readonly Machine[], { cluster }: Ports): string[] 
   const seen = cluster.seen();
   const ready = new Set(seen?.reachable ? seen.nodes.flatMap((node) => (node.ready === "true" ? node.machine : [])) : []);
   return machines.flatMap(({ name }) => (ready.has(name) ? name : []));
+}
+
+/** The running VMs of a machine that seems to be their host, but lacks `role: hypervisor`. A machine with a Node is no Proxmox host. */
+export async function guestsOfUndeclared(name: string, ports: Ports, signal: AbortSignal): Promise<string[]> {
+  if (ports.cluster.seen()?.nodes.some(({ machine }) => machine === name)) return [];
+  const guests = (await readVms(ports)).filter(({ host, machine }) => looksLikeHostOf(ports.inventory.machine(name), machine, host));
+  const runs = async (vm: string): Promise<boolean> => (await ifAnswered(() => ports.power.of(vm).state(signal), signal))?.state === "on";
+  return await filterAsync(
+    guests.map(({ machine }) => machine.name),
+    runs,
+  );
 }
 
 /** Why Lightsout would stop with this hypervisor; `undefined` if it would not. */

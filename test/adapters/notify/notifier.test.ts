@@ -339,6 +339,7 @@ describe("commands", () => {
     expect(await phones.write("sam", "freeze", { ageMs: 10 * minutes })).toContain("arrived too late");
     for (const text of ["hold", "hold cp-1 cp-2", "hold cp-1 2 hours", "freeze —plan", "sleep cp-1 cp-2"])
       expect(await phones.write("sam", text)).toMatch(/^Nothing was done\. Usage: /);
+    expect(await phones.write("sam", "lightsout approve pve1 --confirm pve1")).toMatch(/^Nothing was done.*dashboard/);
     expect(await phones.write("sam", "hold wroker-1")).toContain("worker-1");
     expect(await phones.write("sam", "sleep cp-1")).toMatch(/^sleep of cp-1, finished: refused/);
     expect([await settings.freeze(), await settings.holds(clock.now())]).toEqual([undefined, []]);

@@ -56,3 +56,37 @@ test("a VM whose host is off is tainted once and started once, wherever Lightsou
   expect(JSON.stringify(histories[0].journal)).toContain("fence 2: ");
   expect(histories.length).toBeGreaterThan(5);
 });
+
+/** Proxmox stops answering for the VM for a while, as soon as `begins`. */
+async function missReadings(box, begins: () => unknown, clock): Promise<void> {
+  while (!begins()) await clock.sleep(500);
+  box.bmc.silent = true;
+  await clock.sleep(60_000);
+  box.bmc.silent = false;
+}
+
+test("a hung VM that is unreadable before and after its power-off is cut once, wherever Lightsout crashes", async () => {
+  const histories = await crashEverywhere(
+    nodeLost,
+    {
+      world(clock, store) {
+        const world = createFakeWorld(clock, { machines, patience: "60s" });
+        const hypervisors = createHypervisors(world, clock, layout);
+        const box = world.machine(machine);
+        box.host.bootMs = 15_000;
+        box.hang();
+        void clock.sleep(50_000).then(() => createIncidents(store).open(machine, "seen to go", clock.now()));
+        void missReadings(box, () => box.node.unschedulable, clock).then(() => missReadings(box, () => box.writes.length > 0, clock));
+        const { ports } = assemble({ store, clock, world: { ...world, ports: hypervisors.portsOf(world.ports, clock) }, functions: [] });
+        return { box, ports, world };
+      },
+      ports: ({ ports }) => ({ ...ports }),
+      guards: (runtime, scene) => guardsOf(runtime, scene),
+      data: { machine },
+    },
+    ({ reason, status, world: { box, world } }) =>
+      expect([status, world.violations(), box.writes.map(({ verb }) => verb)], reason).toEqual(["ok", [], ["force-off", "power-on"]]),
+    { skipRepeats: true, at: notTheSameLookAgain(1, /append (intent|outcome)/) },
+  );
+  expect(histories.length).toBeGreaterThan(5);
+});

@@ -45,3 +45,16 @@ test("covers the hosts of VMs, and names what their failure would need", async (
   expect(one(checks, "w1", "quorum").seen).toContain("Sys.Audit");
   expect(one(checks, "w1", "address").result).toBe("warning");
 });
+
+test("names a Proxmox host that lacks its role, or has the wrong name", async () => {
+  const { ask, rack, write } = await examine(["vm", "pve1", "typo"].map((name) => ({ name, bmc: "ipmi", model: "Box" })));
+  const user = "lightsout@pve!power";
+  const proxmox = await createProxmox({ hosts: [rack.host("vm")], user, password: rack.env.LAB_BMC_PASSWORD });
+  onTestFinished(() => proxmox.close());
+  const bmc = { kind: "proxmox", address: "127.0.0.1", port: proxmox.port, vmid: 100, user, password: `\${env:LAB_BMC_PASSWORD}` };
+  const typo = { role: "hypervisor", carriesLightsout: false, address: "127.0.0.1", alive: `tcp:${proxmox.port}` };
+  write({ moreOf: ({ name }) => ({ vm: { bmc }, typo })[name] ?? {} });
+  const checks = await ask();
+  expect(one(checks, "pve1", "role")).toMatchObject({ result: "warning", todo: "Set role: hypervisor" });
+  expect(one(checks, "typo", "guests").seen).toContain("there are VMs on pve1");
+});

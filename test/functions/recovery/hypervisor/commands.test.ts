@@ -110,3 +110,15 @@ test.for(["runs", "hangs"])("the silent BMC of a host that %s is revived, and th
     expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["mains-off", "mains-on"], ["power-on"], ["power-on"]]);
   }),
 );
+
+test("a host that is declared without its role is not switched off under its VMs either", () =>
+  withRig(loneHost({ role: undefined }), async (rig) => {
+    const sent = watchPower(rig);
+    const host = rig.hypervisors.host("pve1");
+    host.sickness.begin("dead-kubelet");
+    host.node.exists = false;
+    await rig.clock.sleep(minutes);
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(/host of cp-01, w-01.*role: hypervisor/s);
+    expect(sent("pve1")).toEqual([]);
+    expect(await runToEnd(rig, "power-off", "power off pve1 --confirm pve1")).toBe("ok");
+  }));
