@@ -57,12 +57,15 @@ test("a VM whose host is off is tainted once and started once, wherever Lightsou
   expect(histories.length).toBeGreaterThan(5);
 });
 
-/** Proxmox stops answering for the VM for a while, as soon as `begins`. */
-async function missReadings(box, begins: () => unknown, clock): Promise<void> {
-  while (!begins()) await clock.sleep(500);
-  box.bmc.silent = true;
-  await clock.sleep(60_000);
-  box.bmc.silent = false;
+/** Proxmox does not answer for the VM for 45 s after its cordon, and again after its power-off. */
+function missReadings(box, clock): void {
+  const began = new Map<number, number>();
+  const get = (): boolean => {
+    const { length } = box.writes;
+    if (box.node.unschedulable && length < 2 && !began.has(length)) began.set(length, clock.mono());
+    return clock.mono() - began.get(length) < 45_000;
+  };
+  Object.defineProperty(box.bmc, "silent", { get });
 }
 
 test("a hung VM that is unreadable before and after its power-off is cut once, wherever Lightsout crashes", async () => {
@@ -76,17 +79,22 @@ test("a hung VM that is unreadable before and after its power-off is cut once, w
         box.host.bootMs = 15_000;
         box.hang();
         void clock.sleep(50_000).then(() => createIncidents(store).open(machine, "seen to go", clock.now()));
-        void missReadings(box, () => box.node.unschedulable, clock).then(() => missReadings(box, () => box.writes.length > 0, clock));
-        const { ports } = assemble({ store, clock, world: { ...world, ports: hypervisors.portsOf(world.ports, clock) }, functions: [] });
-        return { box, ports, world };
+        missReadings(box, clock);
+        const { ports } = assemble({ store, clock, world, functions: [] });
+        return { box, hypervisors, ports, world };
       },
-      ports: ({ ports }) => ({ ...ports }),
-      guards: (runtime, scene) => guardsOf(runtime, scene),
+      ports: ({ hypervisors, ports }, clock) => hypervisors.portsOf(ports, clock),
+      guards: (runtime) => guardsOf(runtime, { ports: runtime.ports }),
       data: { machine },
     },
-    ({ reason, status, world: { box, world } }) =>
-      expect([status, world.violations(), box.writes.map(({ verb }) => verb)], reason).toEqual(["ok", [], ["force-off", "power-on"]]),
-    { skipRepeats: true, at: notTheSameLookAgain(1, /append (intent|outcome)/) },
+    ({ reason, status, world: { box, world } }) => {
+      // A run that never sees the result of its power-off waits for an operator.
+      const expected = status === "parked" ? ["parked", ["force-off"], 0] : ["ok", ["force-off", "power-on"], 1];
+      expect([status, box.writes.map(({ verb }) => verb), box.did.taint], reason).toEqual(expected);
+      expect(world.violations()).toEqual([]);
+    },
+    { at: notTheSameLookAgain(0, /append (intent|outcome)/) },
   );
+  expect(JSON.stringify(histories[0].journal)).toContain("fence 2: power off");
   expect(histories.length).toBeGreaterThan(5);
 });
