@@ -15,11 +15,24 @@ export const published = {
       "kubelet dead": "loses its kubelet",
       "never boots": "hangs and never boots again",
     },
-    columns: { quick: "BMC", AMT: "Intel AMT", plug: "smart plug", "Proxmox VM": "Proxmox VM", WoL: "Wake-on-LAN", none: "none" },
+    columns: {
+      quick: "BMC",
+      AMT: "Intel AMT",
+      plug: "smart plug",
+      "Proxmox VM": "Proxmox VM",
+      WoL: "Wake-on-LAN",
+      none: "no power control",
+    },
   },
   hypervisor: {
     rows: { hang: "hangs", "host off": "turns off", "cord, 10 min": "has no power for 10 minutes" },
-    columns: { BMC: "BMC", plug: "smart plug", HA: "BMC and Proxmox HA", "not declared": "none", "single host": "BMC, single host" },
+    columns: {
+      BMC: "BMC",
+      plug: "smart plug",
+      HA: "BMC and Proxmox HA",
+      "not declared": "no power control",
+      "single host": "BMC, single host",
+    },
   },
 };
 
