@@ -20,14 +20,15 @@ export const stopsGuests = (intent: ActIntent): boolean => disrupts(intent) && !
 /**
  * Only with Proxmox. Allows only power actions on a hypervisor, and never switches off the host that Lightsout runs on. While a
  * guest shows life, or a running host may have guests that Lightsout cannot see, an operator must confirm the host's name. The recovery of
- * a hypervisor always asks for approval, and that one request includes the questions of the other guards. A host that
- * is declared without `role: hypervisor` also needs its name while its VMs run.
+ * a hypervisor always asks for approval, and that one request includes the questions of the other guards. A host that is declared without
+ * `role: hypervisor` needs its name only if its running VMs hold etcd's quorum.
  */
 export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (intent: ActIntent) => Promise<string[]>): BuiltinGuard {
   const { inventory } = ports;
   const isHost = ({ machine }: ActIntent): boolean => inventory.machine(machine).hypervisor !== undefined;
 
   const mayStopUndeclared = (intent: ActIntent): boolean =>
+    !ports.cluster.absent &&
     !isPreflight(intent) &&
     stopsGuests(intent) &&
     !isShedding(intent) &&
@@ -37,8 +38,8 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
   const judgeUndeclared = async (intent: ActIntent): Promise<Answer> => {
     const { machine } = intent;
     const guests = mayStopUndeclared(intent) ? await guestsOfUndeclared(machine, ports, timeoutOn(clock, readMs)) : [];
-    if (guests.length === 0) return allow("not a hypervisor");
-    const risk = `it has the name or address of the Proxmox host of ${listed(guests)}, which would stop without a drain`;
+    if (!takesQuorum(guests, inventory)) return allow("not a hypervisor");
+    const risk = `it has the name or address of the Proxmox host of ${listed(guests)}, so etcd would lose its quorum`;
     return refuse(`${risk}. Set role: hypervisor for it. To do it anyway: --confirm ${machine}`);
   };
 
@@ -100,17 +101,23 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
   };
 }
 
+/** Whether etcd loses its quorum if these guests stop. */
+function takesQuorum(guests: readonly string[], inventory: Inventory): boolean {
+  if (guests.length === 0) return false;
+  const voters = inventory.machines().filter(({ role }) => role === "control-plane");
+  const stopped = voters.filter(({ name }) => guests.includes(name)).length;
+  return stopped > 0 && 2 * stopped >= voters.length;
+}
+
 function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen, inventory: Inventory): Answer {
   if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the hypervisor's name`);
   const anyway = `To do it anyway: --confirm ${intent.machine}`;
   if (intent.verb === "power-off" && !isHostAlive && living.length === 0)
     return refuse(`it does not respond, and may ignore a shutdown. ${anyway}. To force it off, add --hard`);
   if (living.length > 0) {
-    const voters = inventory.machines().filter(({ role }) => role === "control-plane");
-    const stopped = voters.filter(({ name }) => living.includes(name)).length;
     const sentences = [
       `these guests are running, and would stop without a drain: ${listed(living)}`,
-      stopped > 0 && 2 * stopped >= voters.length && "That would take etcd's quorum",
+      takesQuorum(living, inventory) && "That would take etcd's quorum",
       blindSpot !== undefined && `There may be more guests, because ${blindSpot}`,
       "Power them off or migrate them first",
       anyway,

@@ -111,7 +111,7 @@ test.for(["runs", "hangs"])("the silent BMC of a host that %s is revived, and th
   }),
 );
 
-test("a host that is declared without its role is not switched off under its VMs either", () =>
+test("a host that is declared without its role needs its name if it holds etcd's quorum", () =>
   withRig(loneHost({ role: undefined }), async (rig) => {
     const sent = watchPower(rig);
     const host = rig.hypervisors.host("pve1");
@@ -121,4 +121,23 @@ test("a host that is declared without its role is not switched off under its VMs
     expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(/host of cp-01, w-01.*role: hypervisor/s);
     expect(sent("pve1")).toEqual([]);
     expect(await runToEnd(rig, "power-off", "power off pve1 --confirm pve1")).toBe("ok");
+  }));
+
+test("a host that is declared without its role, and runs only workers, is switched like any machine", () =>
+  withRig(threeHosts({ role: undefined }), async (rig) => {
+    const host = rig.hypervisors.host("pve1");
+    host.sickness.begin("dead-kubelet");
+    host.node.exists = false;
+    await rig.clock.sleep(minutes);
+    expect(await runToEnd(rig, "power-off", "power off pve1")).toBe("ok");
+  }));
+
+test("a silent host gets a graceful shutdown if its name is confirmed", () =>
+  withRig(loneHost(), async (rig) => {
+    const sent = watchPower(rig);
+    rig.hypervisors.host("pve1").hang();
+    await rig.clock.sleep(minutes);
+    await rig.type("lightsout power off pve1 --confirm pve1");
+    await until(rig, "the shutdown is sent", () => sent("pve1").length > 0);
+    expect(sent("pve1")).toEqual(["power-off"]);
   }));
