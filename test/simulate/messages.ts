@@ -184,7 +184,11 @@ function tooMany(
     : undefined;
 }
 
-/** An entry without machines, and a run that asks for many, may belong to any message. */
+/** A problem without machines may belong to any message. News may stay forever, so it must not excuse the messages about machines. */
+const mayBelongTo = (entry: Shown["attention"][number], machines: readonly string[]): boolean =>
+  entry.machines.length === 0 ? entry.severity !== "news" || machines.length === 0 : entry.machines.some((name) => machines.includes(name));
+
+/** A run that asks for many machines may belong to any message. */
 const hasCause = ({ machines }: Message, { attention, drift, runs }: Shown): boolean =>
-  [...attention, ...drift].some((entry) => entry.machines.length === 0 || entry.machines.some((name) => machines.includes(name))) ||
+  [...attention, ...drift].some((entry) => mayBelongTo(entry, machines)) ||
   runs.some(({ key, status }) => status !== "finished" && (machines.includes(key) || !/-\d+$/.test(key)));
