@@ -52,6 +52,7 @@ test("a failed reading is unknown, and ends no alarm, even across a restart", as
   expect(await site.entriesWithoutNews()).toMatchObject([
     { id: "etcd/no-space", why: expect.stringContaining("cannot be read now") },
     { id: "etcd-unread", machines: ["cp-01"], why: expect.stringContaining("no answer") },
+    { id: "unprotected/out-of-reach", machines: ["cp-01"] },
   ]);
 });
 
