@@ -76,8 +76,8 @@ describe("a column", () => {
       expect.stringMatching(/^machines.csv:4:\d+ machines.gpu-1.role: "Server" is neither .*"Role": ignore/),
     ]);
     expect(warnings(netbox, "columns: { Role: ignore }")).toEqual([]);
-    expect(() => load("name,role\na,Server\n")).toThrow("is not worker or control-plane");
-    expect(() => load("name,role,status\na,control-plan,Active\n")).toThrow("is not worker or control-plane");
+    expect(() => load("name,role\na,Server\n")).toThrow("is not worker, control-plane or hypervisor");
+    expect(() => load("name,role,status\na,control-plan,Active\n")).toThrow("is not worker, control-plane or hypervisor");
   });
 
   it.each([

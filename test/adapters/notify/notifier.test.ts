@@ -104,7 +104,7 @@ describe("who is told, and when", () => {
     phones.unreachable.clear();
     await pass(6);
     expect(phones.of("sam").map(({ text }) => text)).toContain("There is fire");
-    expect(await attention.all()).toHaveLength(1);
+    expect((await attention.all()).filter(({ severity }) => severity !== "news")).toHaveLength(1);
   });
 
   test("a pager keeps its own rotation and is repeated in time, and the team gets the buttons", async () => {
@@ -173,6 +173,7 @@ describe("who is told, and when", () => {
       "There is c",
       "Lightsout had nothing to do.",
       "There is dust",
+      "If switch:a fails, etcd loses its quorum, and the Kubernetes API stops",
     ]);
   });
 
@@ -214,7 +215,10 @@ describe("crashes and other workers", () => {
     await pass(3);
     expect(await phones.press("sam", asked, "Approve")).toMatch(/^Approved/);
     await pass(15);
-    expect(phones.all).toMatchObject([{ message: { text: "worker-1 is back in service." } }]);
+    expect(phones.all.map(({ message }) => message.text)).toEqual([
+      "worker-1 is back in service.",
+      expect.stringContaining("only 1 of 2 instances"),
+    ]);
   });
 
   test("a message that the store cannot record is not sent again and again", async () => {
