@@ -107,7 +107,7 @@ describe("nodes", () => {
 });
 
 describe("hosts", () => {
-  test("the placement is read anew each time, and knows the quorum only with Sys.Audit", async () => {
+  test("the placement is read again each time, and knows the quorum only with Sys.Audit", async () => {
     const { power, proxmox, vm } = await rig();
     expect(await power.placement()).toEqual({ host: (await power.state()).host, hostState: "online" });
     proxmox.rights.add("Sys.Audit");

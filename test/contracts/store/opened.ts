@@ -1,4 +1,4 @@
-import { onTestFinished, vi } from "vitest";
+import { onTestFinished } from "vitest";
 import type { EventStore } from "#events";
 
 /** A store under test. */
@@ -21,10 +21,7 @@ export async function use(open: OpenStore): Promise<OpenedStore> {
   return opened;
 }
 
-/** Resolves when `check` stops throwing. The bound only ends a test that would never pass. */
-export function eventually(check: () => unknown): Promise<unknown> {
-  return vi.waitFor(check, { timeout: 120_000, interval: 5 });
-}
+export { eventually } from "#test/eventually.ts";
 
 /** A promise and the function that resolves it. */
 export function gate(): { readonly opened: Promise<void>; open(): void } {

@@ -16,7 +16,7 @@ test("a host is not switched off under its guests without its name, and its plan
     expect(["pve1", "cp-01", "w-01"].map(sent)).toEqual([["power-off", "power-on"], ["power-on"], ["power-on"]]);
   }));
 
-test("the guests are read anew: one that has just arrived counts, as does an undeclared one", () =>
+test("the guests are read again: one that has just arrived counts, as does an undeclared one", () =>
   withRig(threeHosts(), async (rig) => {
     rig.begin();
     const { migrate, others } = rig.hypervisors;
