@@ -1,6 +1,7 @@
 import { hypervisorsIn, type Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessCode, switchesOff, switchesOn, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
+import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { type GuestsSeen, guestsOfUndeclared, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
 import { whatAnswersOn } from "../shared/probes/mains.ts";
 import { byOperator, disrupts, isNameConfirmed, isPreflight, isShedding, recovers } from "../shared/rules/acts.ts";
@@ -104,8 +105,8 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
 /** Whether etcd loses its quorum if these guests stop. */
 function takesQuorum(guests: readonly string[], inventory: Inventory): boolean {
   if (guests.length === 0) return false;
-  const voters = inventory.machines().filter(({ role }) => role === "control-plane");
-  const stopped = voters.filter(({ name }) => guests.includes(name)).length;
+  const voters = controlPlanesOf({ inventory });
+  const stopped = voters.filter((name) => guests.includes(name)).length;
   return stopped > 0 && 2 * stopped >= voters.length;
 }
 
