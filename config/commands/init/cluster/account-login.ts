@@ -72,13 +72,13 @@ export function withToken({ before, context, file }: LoginFile, admin: KubeConte
   );
 }
 
-/** Only this user can read the file, and git ignores it. */
+/** Only this user can read a new file. A renewed file keeps its readers, which may include the service. Git ignores both. */
 export async function writeLogin(file: string, text: string): Promise<void> {
   const target = await realpath(file).catch(() => file);
   try {
     // The star is for the temporary file.
     await ignoreInGit(dirname(target), `/${basename(target).replace(/[\\*?[]/g, "\\$&")}*`);
-    await writePrivate(target, text);
+    await writePrivate(target, text, { mayStayPublic: true });
   } catch (cause) {
     throw new LightsoutError("LO_INIT_FILE", `${file} cannot be written (${(cause as NodeJS.ErrnoException).code})`, {
       hint: "Run this command as a user who may write to that folder",

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { isAbsolute, relative } from "node:path";
 import type { InitOptions } from "#adapters/cli/mod.ts";
 import { requestToken } from "#adapters/cluster/kubernetes/account.ts";
@@ -131,8 +132,9 @@ async function logIn({ asked, clock }: AccountTask, login: LoginFile, admin: Kub
       hint: "Proxies such as Omni and Rancher use their own authentication. Use a kubeconfig that points directly to the Kubernetes API",
     });
   }
+  const access = existsSync(login.file) ? "The file keeps its permissions" : "Only you can read the file";
   await writeLogin(login.file, text);
-  asked.say(`  The token in ${login.file} expires on ${dateOf(expiresAt)}. Only you can read the file, and git ignores it`);
+  asked.say(`  The token in ${login.file} expires on ${dateOf(expiresAt)}. ${access}, and git ignores it`);
   asked.say(
     expiresAt - clock.now() > expiresSoonMs
       ? "  `lightsout attention` warns 30 days before it expires. Run this command again to renew it"

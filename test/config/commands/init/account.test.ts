@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -115,6 +115,17 @@ test.each([340, 400])("after %i days doctor names the command, which renews the 
   expect(await run("y", {})).toMatchObject({ did: "made", said: expect.stringContaining("renew the token") });
   expect(await problems()).toEqual([]);
   expect(readFileSync(file, "utf8")).toMatch(/^# mine/);
+});
+
+test.each([0o640, 0o644])("a renewed login keeps its owner, its group and the mode %i", async (mode) => {
+  const { file, pass, run } = await start();
+  await run("y");
+  chmodSync(file, mode);
+  if (process.getuid?.() === 0) chownSync(file, 0, 4242);
+  const before = statSync(file);
+  pass(340);
+  expect(await run("y", {})).toMatchObject({ did: "made" });
+  expect(statSync(file)).toMatchObject({ uid: before.uid, gid: before.gid, mode: before.mode });
 });
 
 test("a login whose account was deleted is made again", async () => {
