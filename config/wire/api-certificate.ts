@@ -6,7 +6,7 @@ import type { FileKind } from "#adapters/files/kinds.ts";
 import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
-import { isLoopback } from "#adapters/url-host.ts";
+import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { type Clock, type Controller, dayMs, explain, LightsoutError, type RuntimeLog } from "#events";
 import type { ApiTls } from "../schema/http.ts";
 
@@ -24,12 +24,13 @@ export interface ApiCertificate {
 /** Returns `undefined` if the API is served without TLS. */
 export async function openCertificate(
   tls: ApiTls,
-  options: { host: string; clock: Clock; log: Pick<RuntimeLog, "note"> },
+  options: { host: string; url?: string | undefined; clock: Clock; log: Pick<RuntimeLog, "note"> },
 ): Promise<ApiCertificate | undefined> {
-  const { clock, host, log } = options;
+  const { clock, host, log, url } = options;
   if (!hasTls(tls, host)) return undefined;
   const names = namesOf(host);
-  const read = () => (tls.kind === "files" ? readFiles(tls) : keepOwn(tls.file, names, clock.now()));
+  const external = url === undefined ? [] : [hostOf(url)].filter(isValidName);
+  const read = () => (tls.kind === "files" ? readFiles(tls) : keepOwn(tls.file, names, external, clock.now()));
   const pair = await read();
   return {
     pair,
@@ -80,8 +81,9 @@ const renewBeforeMs = 90 * dayMs;
 
 /**
  * Reads Lightsout's own certificate from `file`, and creates or renews it if needed. Renewal keeps the key, because clients pin the key.
+ * A new certificate also covers the `external` names. They never cause a renewal, because Prometheus and browsers pin the whole certificate.
  */
-async function keepOwn(file: string, names: readonly string[], now: number): Promise<KeyPair> {
+async function keepOwn(file: string, names: readonly string[], external: readonly string[], now: number): Promise<KeyPair> {
   const kept = await readOwn(file);
   if (kept?.cert !== undefined) {
     const pair = { cert: kept.cert, key: kept.key };
@@ -96,7 +98,7 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
   }
   const key = kept?.key ?? createKey();
   const { signOwn } = await import("#adapters/http/self-signed.ts");
-  const cert = signOwn(key, { names, now, days: validDays });
+  const cert = signOwn(key, { names: [...new Set([...names, ...external])], now, days: validDays });
   await writePrivate(file, key + cert).catch((error: unknown) => {
     throw new LightsoutError("LO_HTTP_CERTIFICATE", `the API's own certificate cannot be saved: ${explain(error)}`, {
       hint: "Set http.tls.selfSigned to a file that Lightsout can write",
@@ -125,5 +127,7 @@ async function readOwn(file: string): Promise<{ readonly key: string; readonly c
 function namesOf(host: string): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
   const outer = ["0.0.0.0", "::"].includes(host) ? all.filter((address) => !address.startsWith("fe80:")) : [host];
-  return [...new Set(["localhost", "127.0.0.1", "::1", hostname(), ...outer])].filter((name) => isIP(name) || /^[a-z0-9.-]+$/i.test(name));
+  return [...new Set(["localhost", "127.0.0.1", "::1", hostname(), ...outer])].filter(isValidName);
 }
+
+const isValidName = (name: string): boolean => isIP(name) !== 0 || /^[a-z0-9.-]+$/i.test(name);

@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,13 +25,13 @@ beforeEach(() => {
 });
 
 /** Opens the certificate at some time after now, on time that skips. */
-function open(tls: ApiTls, { host = "10.0.0.5", laterMs = 0 } = {}) {
+function open(tls: ApiTls, { host = "10.0.0.5", laterMs = 0, url = undefined as string | undefined } = {}) {
   const notes: string[] = [];
   const wallOffsetMs = Date.now() - Date.parse("2026-01-01T00:00:00Z") + laterMs;
   const clock = createFakeTime().clock({ wallOffsetMs });
   onTestFinished(() => clock.kill());
   const log = { note: (_: string, message: string) => void notes.push(message) };
-  return { clock, log, notes, opened: openCertificate(tls, { host, clock, log }) };
+  return { clock, log, notes, opened: openCertificate(tls, { host, url, clock, log }) };
 }
 
 /** The certificate that this server shows. */
@@ -67,6 +67,26 @@ describe("a certificate of its own", () => {
     const moved = await read({ host: "10.0.0.6" });
     expect(moved.shown.checkIP("10.0.0.6")).toBe("10.0.0.6");
     expect([late.fingerprint, moved.fingerprint]).toEqual([first.fingerprint, first.fingerprint]);
+  });
+
+  test.each([
+    ["https://lightsout.home.example:7480/", "DNS:lightsout.home.example"],
+    ["https://[fd00::7]", "IP Address:FD00:0:0:0:0:0:0:7"],
+  ])("covers the host of %s", async (url, name) => {
+    expect((await read({ url })).shown.subjectAltName).toContain(name);
+  });
+
+  test("gets a new http.url only once it is removed from its file, which keeps its key, owner and mode", async () => {
+    const [file, url] = [join(folder, "state", "api.pem"), "https://lightsout.home.example"];
+    const first = await read();
+    expect((await read({ url })).pair).toEqual(first.pair);
+    writeFileSync(file, first.pair.key);
+    chmodSync(file, 0o640);
+    if (process.getuid?.() === 0) chownSync(file, 4242, 4243);
+    const { gid, mode, uid } = statSync(file);
+    const { fingerprint, shown } = await read({ url });
+    expect([fingerprint, shown.checkHost("lightsout.home.example")]).toEqual([first.fingerprint, "lightsout.home.example"]);
+    expect(statSync(file)).toMatchObject({ gid, mode, uid });
   });
 
   test("is used on addresses other than loopback, and on loopback only if configured", async () => {
