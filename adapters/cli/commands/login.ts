@@ -50,7 +50,7 @@ export function loginCommands(program: Command, shell: Shell): void {
         const fingerprint = await trustedKey(shell, url, given.fingerprint, before?.fingerprint);
         const { token, who } = await authenticate(shell, { url, fingerprint }, given.tokenFile);
         if (given.browser) return printLink(shell, await ownLink(createClient({ url, token, fingerprint })));
-        const name = given.name ?? who.site;
+        const name = given.name ?? defaultName(logins, who.site, url);
         await writeLogins(env, withLogin(logins, name, { url, ...(fingerprint && { fingerprint }), ...(token && { token }) }));
         const until = who.expires === undefined ? "" : `, until ${who.expires}`;
         shell.show({ name, url, fingerprint, as: who }, () => [
@@ -108,6 +108,12 @@ async function logInPerson(shell: Shell, person: string, { browser, config }: Op
   throw new Failure("usage", "--as needs --browser, and works only on the host of Lightsout", {
     hint: `There, run: lightsout login --browser --as ${shellWord(person)}`,
   });
+}
+
+/** The site's name, unless a login to another address has it. That login is kept, because it may hold the only copy of a token. */
+function defaultName({ sites }: Logins, site: string, url: string): string {
+  if (!Object.hasOwn(sites, site) || sites[site]?.url === url) return site;
+  return Object.keys(sites).find((name) => sites[name]?.url === url) ?? `${site}@${new URL(url).host}`;
 }
 
 /** Adds a login and makes it the current one. It replaces an earlier login to the same URL, even under another name. */

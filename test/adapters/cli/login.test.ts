@@ -121,6 +121,21 @@ describe("a server that is known by its key", () => {
 });
 
 describe("several sites", () => {
+  it("a site at a new address gets a second login, and its old name after a logout", async () => {
+    const [old, moved] = [await start(), await start()];
+    const login = async ({ pair, url }: typeof old) =>
+      JSON.parse((await old.run("--json", "login", url, "--fingerprint", print(pair), "--token", "admin-token")).out).name;
+    const site = await login(old);
+    const second = `${site}@${new URL(moved.url).host}`;
+    expect([await login(moved), await login(moved)]).toEqual([second, second]);
+    expect(JSON.parse((await old.run("--json", "sites")).out).sites).toMatchObject([
+      { name: site, url: old.url, current: false },
+      { name: second, url: moved.url, current: true },
+    ]);
+    await old.run("logout", site);
+    expect(await login(moved)).toBe(site);
+  });
+
   it("are chosen by name or URL; options and environment take precedence, and each token goes only to its own server", async () => {
     const { pair, run, seen, url, folder } = await start();
     const other = await start({ env: { HOME: folder } });
