@@ -18,6 +18,7 @@ interface Transferred {
   /** When the backup was made. ISO 8601. */
   readonly at: string;
   readonly records: number;
+  readonly warnings?: readonly string[];
 }
 
 export interface BackupResult extends Transferred {

@@ -10,6 +10,7 @@ import {
   type RuntimeLog,
   systemClock,
 } from "#events";
+import { storeWarnings } from "../commands/service/other-store.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { lockoutWarnings } from "../lockout.ts";
 import { placed } from "../schema/problem.ts";
@@ -30,7 +31,8 @@ export function loadForStart(
   const { accept, log, ...from } = options;
   const { broken, loaded } = loadAny(file, from);
   const { config, inventory } = loaded;
-  for (const warning of warningsOf(loaded)) log.note("warn", warning);
+  const { warnings = [] } = storeWarnings(config, from.env);
+  for (const warning of [...warningsOf(loaded), ...warnings]) log.note("warn", warning);
   return {
     first: config,
     async choose(store) {

@@ -12,6 +12,10 @@ export function storeCommand(program: Command, shell: Shell): void {
     if (shell.hooks.store) return shell.hooks.store;
     throw new Failure("usage", "This program has no access to stores", { hint: "Use the lightsout command" });
   };
+  // Warnings go to standard error, so that they reach the user of a script that discards the output.
+  const warn = (warnings: readonly string[] = []): void => {
+    if (!shell.json) for (const warning of warnings) shell.hooks.err(`Warning: ${warning}`);
+  };
   store
     .command("backup")
     .argument("<file>", "a new file; only you can read it")
@@ -29,6 +33,7 @@ export function storeCommand(program: Command, shell: Shell): void {
           `Wrote ${made.file}: ${made.records} records of the site ${made.site}, from ${made.from} (${made.bytes} bytes)`,
           ...(made.foreign > 0 ? [`Records skipped because no Lightsout instance of this site signed them: ${made.foreign}`] : []),
         ]);
+        warn(made.warnings);
         return "ok";
       }),
     );
@@ -50,6 +55,7 @@ export function storeCommand(program: Command, shell: Shell): void {
           `Lightsout starts frozen. Network boot permissions, approvals, power-off confirmations and logins were revoked. Unfinished runs that need your decision: ${done.openRuns}`,
           "Start Lightsout, check `lightsout attention`, reapply hold and trust changes made since the backup, then run: lightsout unfreeze",
         ]);
+        warn(done.warnings);
         return "ok";
       }),
     );

@@ -19,6 +19,7 @@ import {
 import type { Environment } from "../../schema/secret.ts";
 import { signedInventory } from "../../serve/last-inventory.ts";
 import { openFiller } from "../../wire/stores.ts";
+import { storeWarnings } from "../service/other-store.ts";
 import { distrust } from "./distrust.ts";
 import { checkBackup, decodeBackup, type Item } from "./format.ts";
 import { loadForStore } from "./load.ts";
@@ -42,6 +43,7 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
       });
     }
     await checkOldSite(config, header, env, asked.stopped);
+    const doubt = storeWarnings(config, env);
     const filler = await openFiller(config);
     try {
       await fill(filler, decodeBackup(bytes(), file));
@@ -50,7 +52,7 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
       const open = (await createRuns(filler.store).open()).filter(({ status }) => status !== "finished");
       await filler.finish();
       const into = config.store.kind === "embedded" ? config.store.path : config.store.servers.join(", ");
-      return { file, site: header.site, into, at: header.at, records, openRuns: open.length };
+      return { file, site: header.site, into, at: header.at, records, openRuns: open.length, ...doubt };
     } catch (cause) {
       throw new LightsoutError("LO_STORE_RESTORING", `The restore did not complete: ${explain(cause)}`, {
         hint: "Lightsout will not start with this store. Fix the cause, and run the restore again",

@@ -32,11 +32,11 @@ import { checkNode } from "./node.ts";
 import { checkOpenRuns } from "./open-runs.ts";
 import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
-import { checkServer, findRunning, listenOf, type Running, readMayAct, readPins, readSleepers, servesSite } from "./server.ts";
+import { checkServer, findRunning, listenOf, readMayAct, readSleepers, servesSite } from "./server.ts";
 import { checkSignOn } from "./sign-on.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
-import { checkStore } from "./store.ts";
+import { checkServiceStore, checkStore, pinnedIn } from "./store.ts";
 import { checkTalos, openTalosFor, type TalosSeen } from "./talos.ts";
 import { checkTalosHealth } from "./talos-health.ts";
 import { checkTriggers } from "./triggers.ts";
@@ -122,7 +122,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("this host", host),
       ...of("server", server),
       ...of("sign-on", await findings("provider", withinMs, (signal) => checkSignOn(config, signal))),
-      ...of("store", store.findings),
+      ...of("store", [...checkServiceStore(config, env), ...store.findings]),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
       // The hosts of only some VMs would give a wrong forecast.
@@ -153,9 +153,6 @@ export async function pinsOf(config: Config, env: Environment, withinMs: number)
   const running = await findRunning(config, listenOf(config, env.LIGHTSOUT_LISTEN), env.LIGHTSOUT_TOKEN);
   return pinnedIn(await storeOf(config, { running, withinMs, now: () => systemClock.now() }), config, running, env);
 }
-
-const pinnedIn = async (store: StoreSeen, { site }: Config, running: Running | undefined, env: Environment): Promise<StoreSeen["pinned"]> =>
-  store.pinned ?? (servesSite(running, site) ? readPins(running, env.LIGHTSOUT_TOKEN) : undefined);
 
 function chooseMachines(config: Config, inventory: Inventory, { machines = [], pool, rack }: DoctorOptions): Config["machines"] {
   const named = new Set(machines.map((name) => inventory.machine(name).name));

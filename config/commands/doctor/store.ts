@@ -3,10 +3,11 @@ import { pinKey } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { pinsIn } from "../../wire/pins.ts";
+import { otherStoreWarning } from "../service/other-store.ts";
 import { broken, type DoctorFinding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { StoreQuery, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
-import { findRunning, listenOf, readPins, servesSite } from "./server.ts";
+import { findRunning, listenOf, type Running, readPins, servesSite } from "./server.ts";
 
 /** Checks the configured store. */
 export function checkStore({ store }: Pick<Config, "store">, asked: StoreQuery): Promise<StoreSeen> {
@@ -14,13 +15,29 @@ export function checkStore({ store }: Pick<Config, "store">, asked: StoreQuery):
 }
 
 /** Reads the certificates that were pinned on first use, from the store or from a running Lightsout. `undefined` if neither answers. */
-export async function readPinned(config: Config, { LIGHTSOUT_LISTEN, LIGHTSOUT_TOKEN }: Environment): Promise<StoreSeen["pinned"]> {
+export async function readPinned(config: Config, env: Environment): Promise<StoreSeen["pinned"]> {
   const { site } = config;
   const machines = config.machines.map(({ name }) => name);
-  const { pinned } = await checkStore(config, { site, machines, running: undefined, now: Date.now, signal: AbortSignal.timeout(30_000) });
-  if (pinned) return pinned;
-  const running = await findRunning(config, listenOf(config, LIGHTSOUT_LISTEN), LIGHTSOUT_TOKEN);
-  return servesSite(running, site) ? readPins(running, LIGHTSOUT_TOKEN) : undefined;
+  const store = await checkStore(config, { site, machines, running: undefined, now: Date.now, signal: AbortSignal.timeout(30_000) });
+  if (store.pinned && !otherStoreWarning(config, env)) return store.pinned;
+  return pinnedIn(store, config, await findRunning(config, listenOf(config, env.LIGHTSOUT_LISTEN), env.LIGHTSOUT_TOKEN), env);
+}
+
+/** The pins of a store. If the store was not read or may be out of date, those of the running Lightsout come first. */
+export async function pinnedIn(
+  { pinned }: StoreSeen,
+  config: Config,
+  running: Running | undefined,
+  env: Environment,
+): Promise<StoreSeen["pinned"]> {
+  if (!servesSite(running, config.site) || (pinned && !otherStoreWarning(config, env))) return pinned;
+  return (await readPins(running, env.LIGHTSOUT_TOKEN)) ?? pinned;
+}
+
+/** Warns if the service of this host uses another store than the configured one. */
+export function checkServiceStore(config: Config, env: Environment): DoctorFinding[] {
+  const other = otherStoreWarning(config, env);
+  return other ? [warning("service", other.message, other.fix)] : [];
 }
 
 async function checkEmbedded(path: string, asked: StoreQuery): Promise<StoreSeen> {
