@@ -1,4 +1,4 @@
-import { messageOf, type Step, TerminalError } from "#events";
+import { DeviceError, LightsoutError, messageOf, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define/define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { snapshotStep } from "../rules/journals.ts";
@@ -18,6 +18,24 @@ export interface Taken {
 /** Whether a snapshot is too old for the run to rely on. A snapshot from an earlier release has no time, and does not count as old. */
 export const isOld = (at: string | undefined, { history }: Ports): boolean =>
   at !== undefined && history.now() - Date.parse(at) > 3_600_000;
+
+interface SnapshotNeed {
+  /** The start of the refusal, such as "cp-01 is removed". */
+  readonly change: string;
+  /** What the operator does after configuring a destination. */
+  readonly retry: string;
+  /** Accepts a destination that fails now, because it may be back after the approval. */
+  readonly mayBeDown?: true;
+}
+
+/** Refuses a change that needs a snapshot if no destination is configured. */
+export async function requireSnapshotDestination({ change, mayBeDown, retry }: SnapshotNeed, { snapshots }: Ports): Promise<void> {
+  await snapshots.list().catch((error: unknown) => {
+    if (mayBeDown && error instanceof DeviceError) return;
+    if (!(error instanceof LightsoutError && error.code === "LO_NOT_CONFIGURED")) throw error;
+    throw new RefusedError(`${change} only after a snapshot of etcd. ${error.message}`, { hint: `${error.hint}. Then: ${retry}` });
+  });
+}
 
 /**
  * Copies etcd from a healthy member to the snapshot storage. Returns once the stored copy has been verified.

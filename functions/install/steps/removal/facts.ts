@@ -8,6 +8,7 @@ import { spareCapacity } from "../../../shared/rules/scheduling/placement.ts";
 import { cannotBeCut } from "../../../shared/rules/ways.ts";
 import { findMember, type OwnMember } from "../../../shared/steps/etcd.ts";
 import { mustBeOff } from "../../../shared/steps/off.ts";
+import { requireSnapshotDestination } from "../../../shared/steps/snapshot.ts";
 import { requireTalosRole } from "../../../shared/steps/talos-role.ts";
 import { type DiskPlan, identityOf, planDisks } from "../disks.ts";
 import { reports } from "../wipe-question.ts";
@@ -141,6 +142,7 @@ async function readEtcd(machine: string, ports: Ports, signal: AbortSignal): Pro
   const picture = await pictureOf(others, etcdOf(ports), signal);
   const { safe, why } = judgeQuorum(picture, member.name);
   if (!safe) throw new RefusedError(`etcd could lose quorum: ${why}`, { hint: "Repair or add another control plane first" });
+  await requireSnapshotDestination({ change: `${machine} is removed`, retry: "repeat the removal", mayBeDown: true }, ports);
   return { member, votersLeft: picture.members?.filter(({ id, learner }) => !learner && id !== member.id).length ?? 0 };
 }
 
