@@ -49,6 +49,8 @@ export interface MachineRestrictions {
   readonly flashes: Flashes;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
   readonly trials: Trials;
+  /** Whether the machine's trust is `observe`, so that no run changes it. */
+  isObserved(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be off or asleep. */
   isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
@@ -155,6 +157,7 @@ export function createRestrictions(options: {
       const revival = run === undefined ? {} : { revival: { run, at: new Date(now()).toISOString() } };
       await ledger.change(machine, ({ revival: _, ...rest }) => ({ ...rest, ...revival }));
     },
+    isObserved: async (machine) => (await trustNow(machine, settings, inventory)).set === "observe",
     isMeantToBeOff: async (machine) => (await ledger.of(machine)).want === "off",
     async isMeantToBeGone(machine) {
       if ((await ledger.of(machine)).want === "off") return true;

@@ -21,6 +21,8 @@ export type ColdPlan = {
   readonly onBattery?: readonly string[];
   /** The machines in `left` that must be powered on manually. Absent if there are none. */
   readonly manual?: readonly string[];
+  /** The machines in `left` that are off and have trust `observe`. Absent if there are none. */
+  readonly observed?: readonly string[];
   /** The machines to start that are claimed by a parked run. Absent if there are none. */
   readonly paused?: readonly string[];
 };
@@ -36,11 +38,13 @@ export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<
   const onBattery = [...found].flatMap(([name, { is }]) => (is === "on-battery" ? [name] : []));
   const shutDown = await filterAsync([...found.keys()].filter(off), (name) => ports.restrictions.isMeantToBeOff(name));
   const manual = [...found].flatMap(([name, { isManual }]) => (isManual ? [name] : []));
+  const observed = [...found].flatMap(([name, { isObserved }]) => (isObserved ? [name] : []));
   const isPaused = async (name: string): Promise<boolean> => (await ports.restrictions.parkedRunOn(name)) !== undefined;
   const paused = await filterAsync([...found.keys()].filter(isOff), isPaused);
   return {
     stages,
     ...(manual.length > 0 && { manual }),
+    ...(observed.length > 0 && { observed }),
     ...(paused.length > 0 && { paused }),
     ...(shutDown.length > 0 && { shutDown }),
     ...(onBattery.length > 0 && { onBattery }),
@@ -50,7 +54,12 @@ export async function planColdStart(ports: Ports, signal: AbortSignal): Promise<
   };
 }
 
-type PowerAtStart = { readonly is: "off" | "on" | "left" | "on-battery"; readonly why: string; readonly isManual?: true };
+type PowerAtStart = {
+  readonly is: "off" | "on" | "left" | "on-battery";
+  readonly why: string;
+  readonly isManual?: true;
+  readonly isObserved?: true;
+};
 
 /** Why a cold start must leave the machine alone. */
 export const whyLeftAlone = (machine: string, { restrictions }: Ports) => restrictions.whyLeftAlone(machine, { isColdStart: true });
@@ -60,7 +69,10 @@ export async function stateOf(machine: string, ports: Ports, signal: AbortSignal
   const against = await whyLeftAlone(machine, ports);
   if (against !== undefined) return { is: "left", why: against };
   const power = await powerOf(machine, ports, signal);
-  const battery = power.is === "off" ? await ports.shed.whyNoColdStart(machine, ports.supplies) : undefined;
+  if (power.is !== "off") return power;
+  if (await ports.restrictions.isObserved(machine))
+    return { is: "left", why: `its trust is observe: lightsout trust ${machine} ask`, isObserved: true };
+  const battery = await ports.shed.whyNoColdStart(machine, ports.supplies);
   return battery === undefined ? power : { is: "on-battery", why: battery };
 }
 
@@ -78,7 +90,10 @@ export async function powerOf(machine: string, ports: Ports, signal: AbortSignal
 }
 
 /** The approval request for a plan; `undefined` if no machine is to be powered on, by Lightsout or by hand. */
-export function questionOf({ asleep = [], manual = [], paused = [], stages }: ColdPlan, { policy }: Ports): string | undefined {
+export function questionOf(
+  { asleep = [], manual = [], observed = [], paused = [], stages }: ColdPlan,
+  { policy }: Ports,
+): string | undefined {
   const { length } = stages.flatMap(({ machines }) => machines);
   if (length + asleep.length === 0) {
     if (manual.length === 0) return undefined;
@@ -91,6 +106,8 @@ export function questionOf({ asleep = [], manual = [], paused = [], stages }: Co
   ];
   if (length > 0 && asleep.length > 0)
     sentences.push(`Then ${sleepers} ${plural(asleep.length, "is", "are")} woken and checked, even after a power loss.`);
+  if (observed.length > 0)
+    sentences.push(`Skipped at trust observe: ${listed(observed)}. To include a machine, decline, set its trust to ask, and try again.`);
   if (paused.length > 0) sentences.push(`${listed(paused)} may stay off until you resume a paused run: see lightsout attention.`);
   return sentences.join(" ");
 }

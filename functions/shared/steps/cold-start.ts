@@ -6,6 +6,7 @@ import {
   filterAsync,
   isDecidedByPerson,
   lightsout,
+  listed,
   milliseconds,
   powerOnRequested,
   RefusedError,
@@ -31,16 +32,21 @@ const agreement = { function: "cold-start", asked: "agree to the order" };
 
 /**
  * Asks an operator to approve the plan, unless the plan starts no machine. Returns false if all its machines were started in the meantime.
- * Throws if there is nothing to start because machines are waiting for a UPS.
+ * Throws if there is nothing to start because machines are waiting for a UPS, or have trust `observe`.
  */
 export async function approvePlan(plan: ColdPlan, step: Step, ports: Ports): Promise<boolean> {
-  const { asleep = [], left, onBattery: [waiting] = [], stages } = plan;
+  const { asleep = [], left, observed, onBattery: [waiting] = [], stages } = plan;
   const machines = stages.flatMap((stage) => stage.machines);
   const isEmpty = machines.length + asleep.length === 0;
   if (isEmpty && waiting !== undefined) {
     const start = lightsout("power on", waiting, "--confirm", waiting);
     throw new RefusedError(`No machine can be powered on yet: ${left[waiting]}`, {
       hint: `Wait for stable utility power. To start a machine anyway: ${commandText(start)}`,
+    });
+  }
+  if (isEmpty && observed) {
+    throw new RefusedError(`No machine can be powered on: trust is observe for ${listed(observed)}`, {
+      hint: `Run \`lightsout trust ${observed[0]} ask\` for each machine, or \`lightsout trust --pool <pool> ask\`. Then repeat the cold start`,
     });
   }
   const ask = questionOf(plan, ports);

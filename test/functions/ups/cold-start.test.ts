@@ -56,6 +56,28 @@ test("the request counts a single machine in the singular", async () => {
   expect(ask).toBe("Power on 1 machine?");
 });
 
+test("machines that are off at trust observe are named in the request, and are not in the order", async () => {
+  const rig = await blackout(({ name, pool }) => (pool === "gpu" ? { trust: "observe", off: name !== "gpu-01" } : {}));
+  await rig.say("trust-changed", { scope: "machine", name: "gpu-03", trust: "ask" });
+  const run = await begin(rig);
+  await rig.answer(run, true);
+  const { ask, plan } = (await rig.journal(run)).find((entry) => entry.is === "asked");
+  expect(ask).toMatch(/^Power on 6 machines.*Skipped at trust observe: gpu-02\./);
+  expect([plan.stages.at(-1).machines, plan.on, Object.keys(plan.left)]).toEqual([["gpu-03"], ["gpu-01"], ["gpu-02"]]);
+  expect(await rig.ended(run)).toBe("ok");
+  expect(await lastOf(rig, run)).toContain("not powered on: gpu-02 (its trust is observe: lightsout trust gpu-02 ask)");
+});
+
+test("a site at trust observe is refused without a request, and starts once its trust is raised", async () => {
+  const rig = await blackout(() => ({ trust: "observe" }));
+  const refused = await begin(rig);
+  expect([await rig.ended(refused), await lastOf(rig, refused)]).toEqual(["refused", expect.stringContaining("lightsout trust --pool")]);
+  for (const name of ["gpu", "control", "storage"]) await rig.say("trust-changed", { scope: "pool", name, trust: "ask" });
+  const run = await begin(rig);
+  await rig.answer(run, true);
+  expect([await rig.ended(run), switched(rig).length]).toEqual(["ok", names.length]);
+});
+
 test("with nothing to power on, nobody is asked", async () => {
   const rig = await blackout(() => ({ off: false }));
   const run = await begin(rig);

@@ -34,7 +34,7 @@ interface PublicTalosMachines extends Omit<TalosMachines, "of"> {
 }
 
 interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences">, "endCorrectableQuarantine" | "endQuarantineOf"
-    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn"> {
+    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn" | "isObserved"> {
   readonly fences?: Optional<Fences, "noteFenced" | "distrusts" | "noteDisplaced" | "wasBlocklisted">;
 }
 
