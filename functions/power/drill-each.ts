@@ -12,7 +12,7 @@ import { drillsQuestion, planDrills } from "./steps/drill/drill-plan.ts";
 export default defineRunbook(
   {
     id: "drill-each",
-    revision: 4,
+    revision: 5,
     on: drillsRequested,
     timeout: "30d",
     traits: {

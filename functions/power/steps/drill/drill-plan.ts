@@ -1,6 +1,7 @@
 import { counted, explain, forEachConcurrently, listed, RefusedError } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import type { DrillPlan, PlannedDrill } from "../../../shared/fleet/drills.ts";
+import { controlPlanesOf } from "../../../shared/probes/etcd-picture.ts";
 import { outletIds, requireOutlets } from "../../../shared/probes/mains.ts";
 import type { ForceOffWish } from "../../../shared/rules/drill.ts";
 import { concernsOf } from "../../../shared/rules/mains.ts";
@@ -55,8 +56,11 @@ export async function planDrills({ confirm, forceOff, machines }: Wanted, ports:
 }
 
 async function whyLeftOut(machine: string, confirm: string | undefined, ports: Ports): Promise<string | undefined> {
-  const { bmc, mains } = ports.inventory.machine(machine);
+  const { bmc, mains, role } = ports.inventory.machine(machine);
   if (!bmc && !mains) return "it has no BMC and no outlet";
+  // The quorum guard refuses this drill even with `--confirm`.
+  if (role === "control-plane" && controlPlanesOf(ports).length === 2)
+    return "it is one of only two control planes, so etcd would lose quorum: add a third control plane first";
   const special = confirm === machine ? undefined : namedOnly(machine, ports);
   return special === undefined
     ? await ports.restrictions.whyLeftAlone(machine)

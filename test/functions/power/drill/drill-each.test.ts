@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
+import { cluster, controlPlanes, endOf } from "../../clusters.ts";
 import { type Rig, startRig, untouched } from "../../rig.ts";
 import { inNoTime, operatorOf } from "../../scaling/operator.ts";
 
@@ -108,4 +109,24 @@ test("with --yes and --json it follows the drills, and lists how each has ended"
     { machine: "gpu-02", exit: "failed" },
   ];
   expect([exit, JSON.parse(out)]).toMatchObject([1, { ends, left: ["gpu-03"] }]);
+});
+
+const withControlPlanes = async (count: number) =>
+  cluster({ machines: [...controlPlanes.slice(0, count), { name: "gpu-01" }], functions: await loadFunctions(undefined) });
+
+test.each([{}, { confirm: "cp-01" }])("one of two control planes is skipped with the advice to add a third (%o)", async (data) => {
+  const rig = await withControlPlanes(2);
+  const { reason, status } = await endOf(rig, await rig.say("drills-requested", { machines: ["cp-01"], ...data }));
+  expect([status, reason]).toEqual(["refused", expect.stringContaining("add a third control plane")]);
+  expect(reason).not.toContain("--confirm");
+});
+
+test.each([
+  [1, "drill-requested", { machine: "cp-01", confirm: "cp-01" }],
+  [3, "drills-requested", { machines: ["cp-01"] }],
+])("with %i control planes, the suggested drill passes", async (count, type, data) => {
+  const rig = await withControlPlanes(count);
+  const run = await rig.say(type, data);
+  await rig.answer(run, true);
+  expect([await rig.ended(run), rig.world.violations()]).toEqual(["ok", []]);
 });
