@@ -99,7 +99,11 @@ async function drainForDrill(machine: string, wasAsleep: boolean, step: Step, po
   // A dry run (`--plan`) does not wake a sleeping machine, so `takeOutOfService` would find the machine off and without a Node.
   const drained = wasAsleep && step.self.isPlan ? undefined : await takeOutOfService(machine, step, ports, false);
   if (!drained) await cordonAndDrain(machine, step, ports);
-  else if (drained.power !== "on") throw new TerminalError(`${machine} is not on, so nothing can be measured`);
+  else if (drained.power !== "on") {
+    throw new TerminalError(`${machine} is not reported as on, so nothing can be measured`, {
+      hint: `If it is off: lightsout power on ${machine}. If it is running, its BMC is wrong: lightsout restart-bmc ${machine}. Then repeat the drill`,
+    });
+  }
   await detachedOrAgreed(machine, step, ports);
   return drained?.left ?? [];
 }

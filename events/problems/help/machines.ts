@@ -75,6 +75,10 @@ export const machineHelp = {
       step("Check the data on the machine's volumes"),
       step("Verify its BMC address and identity", "lightsout doctor <machine>"),
       step("End the quarantine", "lightsout release <machine>"),
+      step(
+        "If the BMC still reports Off, remove any out-of-service taint from the Node, and restart the BMC",
+        "lightsout restart-bmc <machine>",
+      ),
       step("Run a drill, so that its BMC is trusted again", "lightsout drill <machine>"),
     ],
   },

@@ -3,16 +3,23 @@ import { isDistrusted, kindOfEntry, powerRecord } from "#events";
 import drill from "#functions/power/drill.ts";
 import powerCycle from "#functions/power/power-cycle.ts";
 import powerOff from "#functions/power/power-off.ts";
+import restartBmc from "#functions/power/restart-bmc.ts";
 import { createFalseOffs } from "#functions/recovery/controllers/false-offs.ts";
 import nodeLost from "#functions/recovery/node-lost.ts";
+import untaint from "#functions/recovery/untaint.ts";
 import { serves } from "../power/outlets/mains-site.ts";
 import { fastSite, name } from "./fast-site.ts";
 
 const off = { state: "off", raw: "Off" } as const;
 
 async function start() {
-  const watch = ["recovery", "late-leases", "boot-signals", "proofs", "power", "readiness", "attention"];
-  const site = await fastSite({ watch, functions: [nodeLost, drill, powerCycle, powerOff], post: 15, isDrilled: false });
+  const watch = ["recovery", "late-leases", "boot-signals", "proofs", "late-returns", "power", "readiness", "attention"];
+  const site = await fastSite({
+    watch,
+    functions: [nodeLost, drill, powerCycle, powerOff, restartBmc, untaint],
+    post: 15,
+    isDrilled: false,
+  });
   const { runtime } = site.rig;
   const seen = () => powerRecord.get(runtime.store, name);
   const problems = async () => (await runtime.attention.all()).map((entry) => `${entry.severity} ${kindOfEntry(entry)}`);
@@ -135,6 +142,35 @@ test.each(["fails", "is cancelled", "waits for a person"])("the old boot id is a
   await pass(300);
   expect(await problems()).not.toContain("urgent false-proof");
   expect(isDistrusted(await seen())).toBe(true);
+});
+
+test.each([
+  ["fails", "On"],
+  ["fails", "Off"],
+  ["is cancelled", "On"],
+  ["is cancelled", "Off"],
+])("the advice for a false proof returns the machine to service if the recovery %s and the BMC then reads %s", async (end, reading) => {
+  const { box, pass, problems, recovery, rig, runDrill } = await falselyFenced();
+  if (end === "is cancelled") await rig.say("run-cancel-requested", { run: await recovery() });
+  await pass(600);
+  if (reading === "On") box.bmc.reads = undefined;
+  box.isolate(false);
+  await pass(300);
+
+  const succeeds = async (run: string) => expect(await rig.ended(run), (await rig.summary(run))?.reason).toBe("ok");
+  const actions = {
+    [`lightsout release ${name}`]: () => rig.say("hold-released", { scope: "machine", name }),
+    [`kubectl taint node ${name} node.kubernetes.io/out-of-service-`]: () => Object.assign(box.node, { taintedAt: undefined }),
+    [`lightsout restart-bmc ${name}`]: async () => {
+      await succeeds(await rig.say("bmc-restart-requested", { machine: name }));
+      box.bmc.reads = undefined;
+    },
+    [`lightsout drill ${name}`]: async () => succeeds(await runDrill()),
+  };
+  const { commands } = (await rig.runtime.attention.all()).find((entry) => kindOfEntry(entry) === "false-proof");
+  for (const command of commands) await actions[command]();
+  await pass(120);
+  expect([serves(box), await problems()]).toEqual([true, []]);
 });
 
 test("a fenced machine that returns with a new boot id is no false proof", async () => {
