@@ -120,13 +120,16 @@ function editFor(matter: Notification, sent: Sent, message: Message, { chat, per
   return undefined;
 }
 
-/** A new kind of next action cannot wait, but a change in its wording can. */
-const kindOf = (step: Suggestion): string | undefined => (step.is === "manual" ? step.code : step.action?.verb);
+/** A new kind of next action cannot wait. A change in its wording can, unless it says what to do with a dead machine. */
+function essenceOf(step: Suggestion): string | undefined {
+  if (step.is === "command") return step.action?.verb;
+  return step.code === "unplug" || step.code === "check-machine" ? step.text : step.code;
+}
 
 /** What is stored of a message to find out later whether it needs an edit. */
 const versionOf = (message: Message, { notes, severity, state }: Notification, now: number) => ({
   editedAt: now,
   over: message.over,
   whole: stableId(JSON.stringify(message)),
-  essence: stableId(JSON.stringify([state, severity, message.buttons, message.machines, notes, message.advice?.map(kindOf)])),
+  essence: stableId(JSON.stringify([state, severity, message.buttons, message.machines, notes, message.advice?.map(essenceOf)])),
 });

@@ -4,6 +4,7 @@ import {
   cut,
   frozenByLightsout,
   type Hold,
+  hypervisorLost,
   isDecidedByPerson,
   isRecovery,
   isRestarting,
@@ -108,8 +109,8 @@ async function readLastRun({ runs, stateSince }: Notification, operator: Notifie
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
-  const isFailedRecovery =
-    summary !== undefined && isRecovery(builtinTypeOf(summary.event)) && end?.is === "finished" && end.status === "failed";
+  const type = summary ? builtinTypeOf(summary.event) : "";
+  const isFailedRecovery = (isRecovery(type) || type === hypervisorLost.type) && end?.is === "finished" && end.status === "failed";
   return {
     summary,
     isOutdated: isFailedRecovery && end.at < stateSince,

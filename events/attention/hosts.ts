@@ -1,8 +1,8 @@
 // The VMs of a silent host have one problem and one next step, because nothing can be done about them one by one.
 import { hostLabel, type SeenHost, silentHostOf } from "../observed/power.ts";
-import { type Action, lightsout } from "../problems/command.ts";
+import { type Action, commandText, isCommand, lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
-import { type Advice, withCommands } from "../problems/suggestion.ts";
+import { type Advice, withAdvice, withCommands } from "../problems/suggestion.ts";
 import type { RunSummary } from "../runs/runs.ts";
 import { failedRevival } from "../state/ledger.ts";
 import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from "../state/manual-fence.ts";
@@ -83,11 +83,11 @@ function revivalOf({ machine }: SeenHost, site: SiteRecords): Action[] {
     : [];
 }
 
-function adviceFor({ guests, host }: DownHost, site: SiteRecords): Advice {
+function adviceFor({ guests, host }: DownHost, site: SiteRecords, restartCommand?: string): Advice {
   const [vm] = guests;
   const { stage = "check" } = fenceOf(vm, site) ?? {};
   const unconfirmed = guests.filter((guest) => fenceOf(guest, site)?.stage === "unplug");
-  const hands = vmFenceText(stage === "unplug" ? listed(unconfirmed) : vm, nameOf(host), stage);
+  const hands = vmFenceText(stage === "unplug" ? listed(unconfirmed) : vm, nameOf(host), stage, restartCommand);
   const start = adviceToStart(host, site);
   if (stage === "confirmed") return manualStep("leave-off", hands, vm);
   // Nobody is sent to unplug a host that Lightsout is restarting.
@@ -114,6 +114,19 @@ export function adviceForGuest(vm: string, site: SiteRecords): Advice | undefine
   const down = downHosts(site).get(vm);
   // The VM's own recovery may need approval, for its fence or for its outlets.
   return down && !runsOf(vm, site).some(({ status }) => status === "asking") ? adviceFor(down, site) : undefined;
+}
+
+/**
+ * Adds to a `host-down` problem the power cycle that the host's `hypervisor` problem offers, because a phone shows only the more urgent of
+ * the two. The command is part of the manual step, since the commands after that step are for a host that was unplugged instead.
+ */
+export function withHostRestart(problem: Problem, all: readonly Problem[], site: SiteRecords): Problem {
+  const down = problem.kind === "host-down" ? downHosts(site).get(problem.machines[0] ?? "") : undefined;
+  const host = down?.host.machine;
+  if (!down || host === undefined || adviceToStart(down.host, site)) return problem;
+  const offered = all.flatMap(({ commands, kind }) => (kind === "hypervisor" ? commands : []));
+  const restart = offered.find((command) => isCommand(command, "power cycle", host));
+  return restart ? withAdvice(problem, adviceFor(down, site, commandText(restart))) : problem;
 }
 
 /** One problem for each host that is down. */

@@ -1,5 +1,6 @@
 import { gpusRecord } from "../observed/gpus.ts";
 import { healthOutline } from "../observed/health-outline.ts";
+import { hypervisorRecord } from "../observed/hypervisor.ts";
 import { alertsRecord, powerRecord } from "../observed/power.ts";
 import type { Problem } from "../problems/problem.ts";
 import { isAcceptanceKey } from "../runtime/acceptances.ts";
@@ -14,7 +15,7 @@ import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
 
 /** The list is checked at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;
-const seenCauses = [powerRecord.isKey, alertsRecord.isKey, gpusRecord.isKey, healthOutline.isKey, isAcceptanceKey];
+const seenCauses = [powerRecord.isKey, alertsRecord.isKey, gpusRecord.isKey, healthOutline.isKey, hypervisorRecord.isKey, isAcceptanceKey];
 /** The records whose changes are listed at once. */
 const causes: RecordFilter = {
   runs: true,

@@ -78,13 +78,14 @@ export function manualFenceText(machine: string, { cause, obstacle, pods, stage 
 }
 
 /** The manual step for VMs whose host is silent, so that nobody can stop or start them. */
-export function vmFenceText(vms: string, host: string, stage: ManualFence["stage"]): string {
+export function vmFenceText(vms: string, host: string, stage: ManualFence["stage"], restartCommand?: string): string {
+  const how = restartCommand === undefined ? "" : ` (${restartCommand})`;
   switch (stage) {
     case "check":
-      return `Check the power, network cable and screen of ${host}, and start it if it is dead or hung`;
+      return `Check the power, network cable and screen of ${host}, and start it if it is dead or hung${how}`;
     case "unplug":
       return (
-        `Look at ${host}. If it is dead or hung, restart it. If it stays down, unplug it, and check in Proxmox that no other host runs ${vms}. ` +
+        `Look at ${host}. If it is dead or hung, restart it${how}. If it stays down, unplug it, and check in Proxmox that no other host runs ${vms}. ` +
         "Then confirm each VM, which frees its pods and volumes. Confirming a running VM can corrupt their data"
       );
     case "confirmed":

@@ -19,23 +19,30 @@ test.for([undefined, "pve1", "pve2"])("a dead host is one problem, and its state
   }),
 );
 
-test.for(["hangs", "is back"])("a VM that has taken a pod from a failed host is recovered without approval while that host %s", (state) =>
-  withHosts({ layout: { onboot: true } }, async (rig) => {
-    const other = rig.world.machine("w-03");
-    rig.pve1.hang();
-    await rig.pass(15 * minutes);
-    expect(other.pods).toMatchObject([{ name: "web" }]);
-    if (state === "is back") {
-      rig.pve1.press("off");
-      rig.pve1.press("on");
-      await rig.untilAllClear();
-    }
-    other.hang();
-    await rig.pass(8 * minutes);
-    expect([other.writes.map(({ verb }) => verb), serves(other)], allMessages(rig)).toEqual([["force-off", "power-on"], true]);
-    expect((await idsOf(rig)).includes("host-down/pve1")).toBe(state === "hangs");
-    expect(allMessages(rig)).not.toContain("Two copies");
-  }),
+test.for([
+  ["hangs", 3],
+  ["hangs", 15],
+  ["is back", 15],
+] as const)(
+  "a VM that has taken a pod from a failed host is recovered without approval while that host %s (%i minutes)",
+  ([state, after]) =>
+    withHosts({ layout: { onboot: true } }, async (rig) => {
+      const other = rig.world.machine("w-03");
+      rig.pve1.hang();
+      await rig.pass(after * minutes);
+      expect(other.pods).toMatchObject([{ name: "web" }]);
+      if (state === "is back") {
+        rig.pve1.press("off");
+        rig.pve1.press("on");
+        await rig.untilAllClear();
+      }
+      expect((await rig.type("lightsout why w-03")).out).not.toContain("mass failure");
+      other.hang();
+      await rig.pass(8 * minutes);
+      expect([other.writes.map(({ verb }) => verb), serves(other)], allMessages(rig)).toEqual([["force-off", "power-on"], true]);
+      expect((await idsOf(rig)).includes("host-down/pve1")).toBe(state === "hangs");
+      expect(allMessages(rig)).not.toContain("Two copies");
+    }),
 );
 
 test.for<[string, (rig: HostsRig) => { isolate(): void }[]]>([
@@ -49,6 +56,17 @@ test.for<[string, (rig: HostsRig) => { isolate(): void }[]]>([
     expect(rig.movedAt.web).toBeUndefined();
   }),
 );
+
+test("a dead host and two more VMs are a mass failure, whose message names the host", () =>
+  withHosts({ layout: { hosts: { pve1: ["w-01"], pve2: ["w-02", "w-03"], pve3: ["cp-01"] } } }, async (rig) => {
+    const others = ["w-02", "w-03"].map(rig.world.machine);
+    for (const machine of [rig.pve1, ...others]) machine.hang();
+    await rig.pass(6 * minutes);
+    expect(others.flatMap(({ writes }) => writes)).toEqual([]);
+    expect(allMessages(rig)).toContain("at once, including the VMs of the silent Proxmox host pve1");
+    await rig.type("lightsout recover w-02");
+    await rig.until(() => serves(others[0]));
+  }));
 
 test("the phone's advice frees the pods of each VM, and brings back VMs that do not start with their host", () =>
   withHosts({}, async (rig) => {

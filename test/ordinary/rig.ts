@@ -3,7 +3,7 @@ import { loadCommands } from "#adapters/cli/groups.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
 import { machinesOf } from "#config/wire/machines.ts";
-import { createMemoryStore, readJournal } from "#events";
+import { createMemoryStore, type Fact, readJournal } from "#events";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { hardwareOf } from "#functions/shared/fleet/drills.ts";
 import { outletIds } from "#functions/shared/probes/mains.ts";
@@ -42,6 +42,8 @@ export interface Setup {
   /** False for BMCs that show no sign of a restart. */
   readonly hasResetTime?: false;
   readonly story?: Story;
+  /** Is called for each journal entry, before its run continues. */
+  readonly onFact?: (fact: Fact) => void;
 }
 
 export interface OrdinaryRig {
@@ -134,7 +136,10 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
     wallOffsetMs: 0,
     sabotage: {},
     log: {
-      fact: (run, fact) => story && note(`  ${run.function}: ${JSON.stringify(fact).slice(0, 240)}`),
+      fact(run, fact) {
+        setup.onFact?.(fact);
+        if (story) note(`  ${run.function}: ${JSON.stringify(fact).slice(0, 240)}`);
+      },
       note: (level, message) => level !== "info" && note(`log: ${message}`),
     },
     onTyped: (_, deliver) => deliver(`typed-${++typed}`),

@@ -9,12 +9,12 @@ import {
   createRuns,
   explain,
   humanDuration,
+  hypervisorRecord,
   isBroken,
   listed,
   mapInSlices,
   withinOr,
 } from "#events";
-import { hypervisorRecord } from "../../recovery/controllers/hypervisors.ts";
 import { waitsForPerson } from "../../shared/fleet/fleet.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isFault, readinessFor } from "./classify.ts";

@@ -1,10 +1,12 @@
 import { hypervisorsIn, type Machine } from "#adapters/inventory/port.ts";
 import {
+  bucketCopy,
   defineTimers,
+  type HypervisorSeen,
   hypervisorLost,
+  hypervisorRecord,
   isEndedByPerson,
   lightsout,
-  machineRecord,
   milliseconds,
   outcomeOfRun,
   type Problem,
@@ -28,17 +30,8 @@ const everyMs = 20_000;
 const gapMs = 3 * 60_000;
 /** The pause after a request that ended without an action and without an operator's decision. It doubles each time. */
 const retryMs = 5 * 60_000;
-
-/** Written only when a hypervisor starts or stops to respond, and for each request. */
-interface HypervisorSeen {
-  /** The liveness check that has passed. Silence is evidence only if the check has worked before. */
-  readonly alive: string | undefined;
-  readonly silentSince?: number;
-  /** How many recoveries were requested during this silence. */
-  readonly requests?: number;
-}
-
-export const hypervisorRecord = machineRecord<HypervisorSeen>("seen", "hypervisor.");
+/** After Proxmox answers for a host's VMs again, the next verdict on the host takes at most this long. */
+const verdictMs = 2 * 60_000;
 
 /** A silence as this instance has watched it, on the monotonic clock. */
 interface Silence {
@@ -116,6 +109,9 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
     }
     if (clock.mono() - silence.since < milliseconds(ports.inventory.patience(name))) return;
     obstacles.set(name, (await findObstacle(host, hasAnswered, { ports, runtime }, signal)) ?? (await request(host, seen)));
+    const hasObstacle = obstacles.get(name) !== undefined;
+    if (hasAnswered && hasObstacle !== (stored.hasObstacle ?? false))
+      await hypervisorRecord.change(store, name, (now) => now && { ...now, hasObstacle });
   };
 
   return {
@@ -127,8 +123,10 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
     reconcile: ({ each, signal }) => each(hosts, 16, (host) => follow(host, signal)),
     async problems() {
       if (obstacles.size < hosts.length) return undefined;
+      if (!obstacles.values().some(Boolean)) return [];
+      const returned = await readReturnedHosts(runtime);
       return hosts.flatMap(({ alive, name }): Problem | [] => {
-        const obstacle = obstacles.get(name);
+        const obstacle = returned.has(name) ? undefined : obstacles.get(name);
         const what = `The hypervisor ${name} does not respond at ${alive}, and Lightsout will not restart it`;
         return typeof obstacle === "object"
           ? { kind: "hypervisor", subject: name, severity: "normal", machines: [name], what, ...obstacle }
@@ -136,6 +134,16 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
       });
     },
   };
+}
+
+/** The hosts that have just started to answer for their VMs again, so that the last verdict on them is outdated. */
+async function readReturnedHosts({ clock, picture }: RuntimeContext): Promise<ReadonlySet<string>> {
+  const returned = new Set<string>();
+  for (const { host, hostOutage, silent } of powerRecord.allIn(await bucketCopy(picture, "seen"))) {
+    if (silent || host?.machine === undefined || hostOutage?.id !== host.id) continue;
+    if (Math.abs(clock.now() - Date.parse(hostOutage.endedAt)) < verdictMs) returned.add(host.machine);
+  }
+  return returned;
 }
 
 /** Why the silence of a hypervisor cannot lead to a recovery. */

@@ -141,7 +141,7 @@ export async function withFailureTimes(
   limits: StormLimits,
 ): Promise<Outage> {
   const { clock, incidents, ledger, picture } = sources;
-  const seen = found.lost.filter(isVm).length > 1 ? await bucketCopy(picture, "seen") : undefined;
+  const seen = found.lost.some(isVm) ? await bucketCopy(picture, "seen") : undefined;
   const outage = seen ? withFailedHost(found, (name) => powerRecord.in(seen, name), clock.now()) : found;
   if (isBeyondMost(separateFailures(outage, outage.lost).length, limits)) return outage;
   const unknownSince = new Map(nodes.filter(isUnknown).map(({ machine, readySince }) => [machine, readySince]));
@@ -200,12 +200,14 @@ async function hasLostPower(machine: Machine, blackout: Blackout | undefined, { 
  * If the whole fleet has a mass failure, other groups may be missing.
  *
  * @param more with 1, returns the groups in which one more lost machine would cause a mass failure now
+ * @param isOnHealthyHost whether that machine is a VM whose host answers
  */
 export async function readStorms(
   nodes: readonly NodeView[],
   sources: OutageSources,
   limits: StormLimits,
   more: 0 | 1 = 0,
+  isOnHealthyHost = false,
 ): Promise<readonly string[]> {
   const unknown = nodes.filter(isUnknown);
   if (unknown.length + more < 2) return [];
@@ -219,8 +221,8 @@ export async function readStorms(
   for (let each = 8; ; each *= 2) {
     // A larger group tolerates more losses. A mass failure is certain if it remains even when all unread machines count towards the group's
     // size, and possible if it exists only without them.
-    const certain = stormsIn({ ...outage, meant: [...meant, ...unread.keys()] }, limits, oneMoreAt);
-    const possible = stormsIn({ ...outage, meant }, limits, oneMoreAt).filter((group) => !certain.includes(group));
+    const certain = stormsIn({ ...outage, meant: [...meant, ...unread.keys()] }, limits, oneMoreAt, isOnHealthyHost);
+    const possible = stormsIn({ ...outage, meant }, limits, oneMoreAt, isOnHealthyHost).filter((group) => !certain.includes(group));
     if (certain.includes(fleet) || possible.length === 0) return certain;
     const wanted = new Map(possible.map((group) => [group, each]));
     const next: NodeView[] = [];

@@ -1,6 +1,7 @@
 import { type Cluster, stableWorkload } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
+  hostLabel,
   isCommand,
   lightsout,
   listed,
@@ -9,9 +10,11 @@ import {
   nextActionOfGroup,
   type Problem,
   plural,
+  powerRecord,
   type RuntimeContext,
   type SiteRecords,
   type Storm,
+  silentHostOf,
 } from "#events";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { fleet, inCommon, lostTogetherIn, type Outage, type StormLimits } from "../../shared/rules/storms.ts";
@@ -75,6 +78,15 @@ export async function stormProblem(
     };
   }
   if (2 * answering.length <= examined.length) {
+    const hosts = [...new Set(machines.flatMap((machine) => silentHostOf(powerRecord.in(seen, machine)) ?? []).map(hostLabel))];
+    if (hosts.length > 0) {
+      const silentHosts = `the silent Proxmox ${plural(hosts.length, "host", "hosts")} ${listed(hosts)}`;
+      return {
+        ...storm,
+        what: `${count} stopped responding at once, including the VMs of ${silentHosts}. Recovery is paused`,
+        hands: `Check ${listed(hosts)}, and the switches and the power that these machines share`,
+      };
+    }
     // The first notification may go out before any machine was examined.
     const ifAlive = examined.length === 0 ? ". If the machines are reachable, check their kubelets and the kubelet certificates" : "";
     return {

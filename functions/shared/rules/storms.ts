@@ -12,6 +12,8 @@ export interface Outage {
   readonly failedAt?: ReadonlyMap<string, number | undefined>;
   /** The lost VMs of one failed host, which count as one failure. */
   readonly onFailedHost?: ReadonlySet<string>;
+  /** With `onFailedHost`: the lost VMs of other hosts, for which Proxmox answers. */
+  readonly onHealthyHost?: ReadonlySet<string>;
 }
 
 /** For this long after a VM can be read again, the failure of its host explains why it does not serve yet. */
@@ -23,13 +25,19 @@ function failedHostOf(seen: PowerSeen | undefined, now: number): string | undefi
   return silentHostOf(seen)?.id ?? (Math.abs(now - Date.parse(endedAt)) < guestStartMs ? id : undefined);
 }
 
-/** Adds `onFailedHost`. If several hosts are silent, the network is the likely cause, so each of their VMs counts. */
+/** Adds `onFailedHost` and `onHealthyHost`. If several hosts are silent, the network is the likely cause, so each of their VMs counts. */
 export function withFailedHost(outage: Outage, powerOf: (machine: string) => PowerSeen | undefined, now: number): Outage {
   const names = outage.lost.map(({ name }) => name);
   const byHost = Map.groupBy(names, (name) => failedHostOf(powerOf(name), now));
   byHost.delete(undefined);
+  if (byHost.size !== 1) return outage;
   const [guests] = byHost.values();
-  return byHost.size === 1 ? { ...outage, onFailedHost: new Set(guests) } : outage;
+  const onFailedHost = new Set(guests);
+  const hasHealthyHost = (name: string): boolean => {
+    const { host, silent } = powerOf(name) ?? {};
+    return host !== undefined && !silent && !byHost.has(host.id) && !onFailedHost.has(name);
+  };
+  return { ...outage, onFailedHost, onHealthyHost: new Set(names.filter(hasHealthyHost)) };
 }
 
 /** One machine for each failure. The VM that failed last stands for its host, because the others may have failed before the host. */
@@ -142,23 +150,46 @@ export function lostTogetherIn(group: string, { failedAt, lost }: Outage, limits
   return lostTogether(failures, limits.windowMs).map(({ machine }) => machine);
 }
 
+interface CountedFailure {
+  readonly at: number | undefined;
+  readonly isHost?: boolean | undefined;
+  readonly isOnHealthyHost?: boolean | undefined;
+}
+
+/**
+ * Whether more than `allowed` failures happened together. A failed host and one VM of a healthy host are always allowed, because the answer
+ * of the healthy host shows that the network reaches it.
+ */
+function areTooMany(failures: readonly CountedFailure[], allowed: number, windowMs: number): boolean {
+  const count = lostTogether(failures, windowMs).length;
+  if (count !== 2) return count > allowed;
+  const withoutHost = failures.filter(({ isHost }) => !isHost);
+  const withoutVms = failures.filter(({ isOnHealthyHost }) => !isOnHealthyHost);
+  return [withoutHost, withoutVms].some((rest) => lostTogether(rest, windowMs).length > allowed);
+}
+
 /**
  * The groups in which more machines than allowed have failed together: the whole fleet, or one failure domain, such as a switch.
  *
  * @param oneMoreAt judges each group as if it lost one more machine at this time
+ * @param isOnHealthyHost whether that machine is a VM whose host answers
  */
-export function stormsIn(outage: Outage, limits: Limits, oneMoreAt?: number): readonly string[] {
-  const { failedAt, lost, meant } = outage;
-  const more = oneMoreAt === undefined ? [] : [{ at: oneMoreAt }];
+export function stormsIn(outage: Outage, limits: Limits, oneMoreAt?: number, isOnHealthyHost = false): readonly string[] {
+  const { failedAt, lost, meant, onFailedHost, onHealthyHost } = outage;
+  const more = oneMoreAt === undefined ? [] : [{ at: oneMoreAt, isOnHealthyHost }];
   // One lost machine is always allowed.
   if (lost.length + more.length < 2) return [];
   const sizes = countByGroup(meant);
   const memberships = lost.flatMap((machine) => [fleet, ...machine.domains].map((group) => ({ group, machine })));
   return [...Map.groupBy(memberships, ({ group }) => group)].flatMap(([group, members]) => {
     const machines = members.map(({ machine }) => machine);
-    const inGroup = separateFailures(outage, machines).map(({ name }) => ({ at: failedAt?.get(name) }));
+    const inGroup = separateFailures(outage, machines).map(({ name }) => ({
+      at: failedAt?.get(name),
+      isHost: onFailedHost?.has(name),
+      isOnHealthyHost: onHealthyHost?.has(name),
+    }));
     if (group === fleet && isBeyondMost(inGroup.length + more.length, limits)) return group;
-    return lostTogether([...inGroup, ...more], limits.windowMs).length > maxLost(group, sizes.get(group) ?? 0, limits) ? group : [];
+    return areTooMany([...inGroup, ...more], maxLost(group, sizes.get(group) ?? 0, limits), limits.windowMs) ? group : [];
   });
 }
 

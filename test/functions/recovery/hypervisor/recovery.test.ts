@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hypervisorRecord } from "#functions/recovery/controllers/hypervisors.ts";
+import { hypervisorRecord } from "#events";
 import { minutes, runToEnd, serves, withRig } from "#test/ordinary/rig.ts";
 import {
   allServe,
@@ -66,11 +66,48 @@ test("an approval without the name is refused, a declined request is not repeate
     await rig.clock.sleep(12 * minutes);
     expect([(await recoveriesOf(rig)).length, sent("pve1")]).toEqual([1, []]);
     expect((await rig.type("lightsout attention")).out).toContain("lightsout power cycle pve1 --hard");
+    expect(phoneTexts(rig).join()).toContain("lightsout power cycle pve1 --hard");
     expect((await rig.type("lightsout attention")).out).not.toContain("power cycle cp-01");
     expect(await runToEnd(rig, "power-cycle", "power cycle pve1")).toMatch(/^refused.*add --hard/s);
     expect(await runToEnd(rig, "power-cycle", "power cycle pve1 --hard")).toBe("ok");
     await allServe(rig);
   }));
+
+test("after a declined request, the phone offers both the host's power cycle and the confirmation of its VM", () =>
+  withRig(threeHosts(), async (rig) => {
+    rig.begin();
+    rig.box.pods.push({ name: "db-0", owner: "StatefulSet/db", hasClaims: true });
+    rig.hypervisors.host("pve1").hang();
+    await requestFor(rig);
+    expect(phoneTexts(rig).join()).not.toContain("--hard");
+    await rig.type("lightsout approve pve1 --refuse");
+    await rig.clock.sleep(minutes);
+    expect(phoneTexts(rig).at(-1)).toMatch(/lightsout power cycle pve1 --hard.*lightsout attest w-01 off/s);
+    expect(await runToEnd(rig, "power-cycle", "power cycle pve1 --hard")).toBe("ok");
+    await allServe(rig);
+  }));
+
+test.for([
+  ["in a cluster", threeHosts({}, true)],
+  ["alone", loneHost({}, true)],
+] as const)("when a host is repaired after its recovery has failed, the last message says that all are back (%s)", ([, setup]) =>
+  withRig(setup, async (rig) => {
+    rig.begin();
+    const pve1 = rig.hypervisors.host("pve1");
+    pve1.hang();
+    pve1.host.bootMs = 1000 * minutes;
+    await approve(rig);
+    expect(await endOfRecovery(rig)).toMatch(/^failed/);
+    await rig.clock.sleep(5 * minutes);
+    pve1.host.bootMs = 40_000;
+    pve1.press("off");
+    pve1.press("on");
+    await allServe(rig);
+    await until(rig, "all messages are closed", () => rig.phones.all.every(({ message }) => message.over));
+    expect(phoneTexts(rig).join()).not.toMatch(/failed|will not restart/);
+    expect(phoneTexts(rig).at(-1)).toMatch(/^(?=.*pve1)(?=.*w-01).* are back in service/);
+  }),
+);
 
 test("a host that somebody restarts just before the approval is not cut, and its VMs are started", () =>
   withRig(loneHost(), async (rig) => {

@@ -13,11 +13,11 @@ export const loneHost = (keys: object = {}, onboot = false): Setup => ({
 });
 
 /** Three hosts, of which `pve3` has the only control plane. */
-export const threeHosts = (keys: object = {}): Setup => ({
+export const threeHosts = (keys: object = {}, onboot = false): Setup => ({
   ...story,
   machines: ["cp-01", "w-01", "w-02"],
   bootMs: 40_000,
-  proxmox: { hosts: { pve1: ["w-01"], pve2: ["w-02"], pve3: ["cp-01"] } },
+  proxmox: { hosts: { pve1: ["w-01"], pve2: ["w-02"], pve3: ["cp-01"] }, onboot },
   declaredHosts: { pve1: keys, pve2: {} },
 });
 

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import type { Fact } from "#events";
+import { minutes, onCall, withRig } from "#test/ordinary/rig.ts";
+import { allServe, approve, threeHosts, until, watchPower } from "./site.ts";
+
+const precedesPowerOff = (fact: Fact): boolean => fact.is === "done" && fact.step.endsWith("note which other nodes serve");
+
+test("if Proxmox misses a reading in every fence, the sixth fence waits, notifies the operator, and then power-cycles the VM once", () => {
+  let proxmox: { silent: boolean };
+  let rounds = 0;
+  // Proxmox answers for the VM while the loss is judged, and is silent during each fence.
+  const onFact = (fact: Fact): void => {
+    if (proxmox && precedesPowerOff(fact)) {
+      rounds += 1;
+      proxmox.silent = true;
+    } else if (fact.is === "outcome" && fact.code === "not-needed" && rounds > 0) proxmox.silent = false;
+  };
+  return withRig({ ...threeHosts(), onFact }, async (rig) => {
+    const { box, clock, phones, world } = rig;
+    const sent = watchPower(rig);
+    proxmox = box.bmc;
+    box.pods.push({ name: "db-0", owner: "StatefulSet/db", hasClaims: true });
+    box.hang();
+    await until(rig, "the sixth fence", () => rounds === 6);
+    await clock.sleep(10 * minutes);
+    expect([rounds, sent("w-01"), box.node.taintedAt]).toEqual([6, [], undefined]);
+    const open = phones.of(onCall).filter(({ over }) => !over);
+    expect(open).toMatchObject([{ severity: "urgent", machines: expect.arrayContaining(["w-01"]) }]);
+    expect(open[0].lines.join()).toContain("node-lost of w-01 is waiting");
+
+    proxmox.silent = false;
+    await allServe(rig);
+    await until(rig, "all messages are closed", () => phones.of(onCall).every(({ over }) => over));
+    expect([rounds, sent("w-01"), world.violations()]).toEqual([6, ["force-off", "power-on"], []]);
+  });
+});
+
+test("an Off that lapses because the host is powered on uses only one round", () => {
+  const facts: Fact[] = [];
+  return withRig({ ...threeHosts(), onFact: (fact) => facts.push(fact) }, async (rig) => {
+    facts.length = 0;
+    const pve1 = rig.hypervisors.host("pve1");
+    pve1.hang();
+    pve1.host.bootMs = 5 * minutes;
+    await approve(rig);
+    await rig.clock.sleep(2 * minutes);
+    expect(facts.filter(precedesPowerOff)).toHaveLength(1);
+  });
+});
