@@ -18,7 +18,7 @@ import { earlyVerdict, longestSilenceMs } from "../../shared/rules/recovery/sigh
 import type { StormLimits } from "../../shared/rules/storms.ts";
 import { findCrowded } from "./crowded.ts";
 import { createLateVms, type ReadPower } from "./late-vms.ts";
-import { probeEveryMs, probeIntervalMs, probeNeeds, suspectOf } from "./suspect.ts";
+import { isWorthStandingBy, probeEveryMs, probeIntervalMs, probeNeeds, suspectOf } from "./suspect.ts";
 import { suspicionOf } from "./suspicion.ts";
 import { findUnnoticedSilence } from "./unnoticed-silence.ts";
 
@@ -171,8 +171,8 @@ export function lateLeasesController(options: {
   };
 
   const probe = async (machine: string, watch: LossWatch, signal: AbortSignal): Promise<void> => {
-    // Once the run on another instance records its readings, ours would only slow the BMC down.
-    const life = watch.isRecorded ? undefined : await ports.history.life(machine);
+    // Once the run on another instance records its readings, ours compete with them for the BMC.
+    const life = watch.isRecorded || isWorthStandingBy(watch) ? undefined : await ports.history.life(machine);
     if (life?.loss !== undefined && !watch.isRecorded) drop(machine);
     else await ifAnswered(() => readLost(machine, probeNeeds(watch), ports, signal), signal);
   };

@@ -13,6 +13,16 @@ export function probeIntervalMs({ hasMissed, isRecorded, seen }: LossWatch, sile
   return hasMissed || silentMs < 120_000 ? probeEveryMs : 3 * probeEveryMs;
 }
 
+/** Only a BMC that answers a probe within this time is probed by instances that do not have the recovery. */
+const quickMs = 1000;
+
+/**
+ * Whether to keep probing a machine that another instance recovers. A reload or a stop may move the run here, and only this instance's own
+ * readings can then end the grace period early. A slow or unreliable BMC is left to the run.
+ */
+export const isWorthStandingBy = ({ hasMissed, seen, tookMs }: LossWatch): boolean =>
+  typeof seen.last?.bmc === "object" && !hasMissed && tookMs < quickMs && expectedVerdict(seen) !== undefined;
+
 /** What the next probe reads. It leaves out the parts that cannot lead to a new verdict, because they take seconds. */
 export function probeNeeds(watch: LossWatch): Needs {
   const { last, offSince, signalIs, signs, suspicion } = watch.seen;

@@ -58,6 +58,36 @@ test("repeated reloads keep the evidence for an early cut", async () => {
   expect(await secondsUntilCut(rig, box, reloader(rig, { written: {} }))).toBeLessThan(90);
 });
 
+/** Hangs the machine, and lets a second instance take its recovery over shortly before the early cut. Returns the site. */
+async function handOverRecovery(options, meanwhile = (_box) => undefined) {
+  const site = await fastSite(options);
+  const { box, pass, rig } = site;
+  const other = assemble({ store: rig.runtime.store, clock: rig.clock, world: rig.world, functions: [nodeLost], written: {} });
+  onTestFinished(await startControllers(other, { adapt: only(["recovery", "late-leases"]) }));
+  await pass(30);
+  box.hang();
+  await rig.until("the recovery begins", site.recovery);
+  meanwhile(box);
+  await pass(12);
+  await other.worker.start();
+  onTestFinished(() => other.worker.stop());
+  await rig.stopControllers();
+  await rig.worker.stop();
+  expect(site.cuts()).toBe(0);
+  return site;
+}
+
+test.each(["counter", "stage"])("another instance that takes a recovery over has its own evidence from a %s", async (kind) => {
+  const { untilCut } = await handOverRecovery({ signal: { kind } });
+  expect(await untilCut()).toBeLessThan(30);
+});
+
+test("another instance that takes a recovery over does not cut a machine that has begun to restart", async () => {
+  const { box, cuts, rig } = await handOverRecovery({}, (hung) => hung.panic(0));
+  await rig.until("it is back", () => box.isReady());
+  expect(cuts()).toBe(0);
+});
+
 test("a reload during an outage of the API does not spare the grace period after it", async () => {
   const rig = await startRig({ machines: rack.slice(0, 3), functions: [nodeLost], watch });
   await rig.clock.sleep(60_000);
