@@ -276,7 +276,14 @@ export type {
 } from "./runtime/function-step.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 // Built-in code gets the stricter steps under the usual name.
-export { type BuiltinApproval, type BuiltinStep as Step, type Needless, neverNeedless, resolvedIf } from "./runtime/needless.ts";
+export {
+  type BuiltinAct,
+  type BuiltinApproval,
+  type BuiltinStep as Step,
+  type Needless,
+  neverNeedless,
+  resolvedIf,
+} from "./runtime/needless.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { overdueId } from "./runtime/run/child-steps.ts";

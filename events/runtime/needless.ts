@@ -1,6 +1,6 @@
 // Every approval request of built-in code must say when it is no longer needed. A site's function may leave that out.
 
-import type { Approval, Step } from "../runs/step.ts";
+import type { Act, Approval, Step } from "../runs/step.ts";
 import { isObject } from "../util/json.ts";
 
 /** The test that withdraws an approval request. */
@@ -30,6 +30,15 @@ export interface BuiltinApproval extends Approval {
   readonly needless: Needless;
   /** `needless` is costly, so it is called less often as the approval request ages, down to once in two minutes. */
   readonly backsOff?: boolean;
+}
+
+/** An action of a built-in runbook or fragment. */
+export interface BuiltinAct extends Act {
+  /**
+   * Says why the action is no longer worth an approval, or returns `null`. With a reason, a guard's approval request is withdrawn or not
+   * made, and the action is skipped with the code `not-needed`. An action that the guards allow is not affected.
+   */
+  readonly whyNotAsk?: (signal: AbortSignal) => Promise<string | null>;
 }
 
 /** The steps as built-in code sees them. */

@@ -63,8 +63,9 @@ export default defineRunbook(
 
     const found = await examine("look at its GPUs", repair, step, ports);
     if (found.next === "nothing") return conclude(repair, found, step, ports);
-    await keepGpuPodsOff(machine, step, ports);
-    const state = await cordonWhenJobsEnd(repair, found, step, ports);
+    const examined = await blockPodsAndExamine(repair, found, step, ports);
+    if (!examined) return "it restarted again, so the next repair verifies its GPUs";
+    const state = await cordonWhenJobsEnd(repair, found, examined, step, ports);
     if (needsRestart(state)) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
@@ -86,12 +87,32 @@ async function requireRepairable(machine: string, ports: Ports, signal: AbortSig
 }
 
 /**
+ * Keeps new GPU pods off the machine, and examines it again. Nobody is asked to approve that for a fault that may be over: the GPUs are
+ * verified first. Returns the latest state, or `undefined` if another restart has interrupted that verification.
+ */
+async function blockPodsAndExamine(repair: Repair, found: GpuDecision, step: Step, ports: Ports): Promise<State | undefined> {
+  const { machine } = repair;
+  let state: State = found;
+  const whyNotAsk = async (): Promise<string | null> => {
+    if (state.next === "prove") return "it was restarted";
+    return state.next === "stay-aside" ? null : await whyOutdated(machine, state, ports);
+  };
+  for (let round = 1; ; round += 1) {
+    const roundStep = round === 1 ? step : prefixed(step, `round ${round}: `);
+    const isBlocked = await keepGpuPodsOff(machine, whyNotAsk, roundStep, ports);
+    state = await examineAgain(isBlocked ? "after the label" : "after the request", repair, found, roundStep, ports);
+    if (isBlocked || state.next === "repaired" || state.next === "nothing") return state;
+    if (state.next === "prove") return undefined;
+  }
+}
+
+/**
  * Waits for the running GPU jobs and cordons the machine, if it needs a restart. The wait can take days, in which the faults may end or
  * somebody may restart the machine, so the GPUs are examined again after each round. Returns the latest state.
  */
-async function cordonWhenJobsEnd(repair: Repair, found: GpuDecision, step: Step, ports: Ports): Promise<State> {
+async function cordonWhenJobsEnd(repair: Repair, found: GpuDecision, initial: State, step: Step, ports: Ports): Promise<State> {
   const { machine } = repair;
-  let state = await examineAgain("after the label", repair, found, step, ports);
+  let state = initial;
   for (let round = 1, isCordoned = false; needsRestart(state) && !isCordoned; round += 1) {
     const roundStep = round === 1 ? step : prefixed(step, `round ${round}: `);
     await waitForJobs(machine, repair.wait, roundStep, ports);

@@ -11,12 +11,14 @@ import { ifAnswered } from "../../util/readings.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { BuiltinApproval } from "../needless.ts";
+import type { BuiltinAct, BuiltinApproval } from "../needless.ts";
+import { outcomesOf, positionWithRetry } from "./act-journal.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
 import { unlessEnded } from "./limited-work.ts";
+import { defaultLimitMs } from "./limits.ts";
 import { askToRepeat, repeatOf } from "./repeats.ts";
 import { endIfNeedless } from "./restarted.ts";
-import { isOutage, pauseOf } from "./waits.ts";
+import { isOutage, pauseOf, probeOnce } from "./waits.ts";
 
 /** A guard's approval request is made in a step whose name is this prefix and the guard's name. */
 const asks = "ask: ";
@@ -102,7 +104,7 @@ export async function askGuards(guards: readonly Guard[], intent: ActIntent, lef
 export async function judge(
   context: RunContext,
   step: string,
-  act: Pick<Act, "machine" | "verb">,
+  act: Pick<BuiltinAct, "machine" | "verb" | "whyNotAsk">,
   observed: Observation,
 ): Promise<readonly Verdict[] | undefined> {
   const { journal, runtime, control, spec } = context;
@@ -134,6 +136,7 @@ export async function judge(
     throw new RunEnd({ kind: "finish", status: "observed", reason: `${what}; ${held.reason}` });
   }
   if (held.says === "ask") {
+    if (await skipInsteadOfAsking(context, step, act.whyNotAsk)) return undefined;
     const plan = {
       function: spec.id,
       machine: act.machine,
@@ -146,7 +149,7 @@ export async function judge(
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || questionAbout(act, spec.id)} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
-    const withdrawal = withdrawalOf(runtime.guards, held.guard, intent);
+    const withdrawal = withdrawalOf(runtime.guards, held.guard, intent, act.whyNotAsk);
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`the request to ${actText(act)}: ${denialText(answer)}`);
     return undefined;
@@ -162,6 +165,16 @@ export async function judge(
   return undefined;
 }
 
+/** Records the action as not needed if `whyNotAsk` gives a reason, and returns whether it did. A test that fails skips nothing. */
+async function skipInsteadOfAsking(context: RunContext, step: string, whyNotAsk: BuiltinAct["whyNotAsk"]): Promise<boolean> {
+  const looked = whyNotAsk && (await probeOnce(context, whyNotAsk, defaultLimitMs(context.spec, recheckMs), { isPartOfWait: true }));
+  if (!looked || !("found" in looked) || looked.found === null) return false;
+  const attempt = outcomesOf(context.journal.entries, step).length + 1;
+  const position = await positionWithRetry(context);
+  await context.journal.append({ is: "outcome", step, attempt, result: "already", seen: looked.found, code: "not-needed", position });
+  return true;
+}
+
 /** The approval request for one action. It names the function only if that says more than the action. */
 function questionAbout(act: Pick<Act, "machine" | "verb">, functionId: string): string {
   return `May Lightsout ${actText(act)}${functionId === act.verb ? "" : ` as part of ${functionId}`}?`;
@@ -172,6 +185,7 @@ function withdrawalOf(
   guards: readonly Guard[],
   asker: string,
   intent: ActIntent,
+  whyNotAsk: BuiltinAct["whyNotAsk"],
 ): Pick<BuiltinApproval, "needless" | "backsOff"> | undefined {
   const tests = guards.flatMap((guard) => guard.interrupts?.(intent) ?? []);
   // A guard's own check may back off, as it does while the guard says `wait`. An `interrupts` test must not, because a machine that starts
@@ -179,6 +193,7 @@ function withdrawalOf(
   const backsOff = tests.length === 0;
   const own = guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === asker);
   if (own) tests.push(async () => !["ask", "wait"].includes((await own.check(intent)).says));
+  if (whyNotAsk) tests.push(async (signal) => (await whyNotAsk(signal)) !== null);
   if (tests.length === 0) return undefined;
   const needless = async (signal: AbortSignal): Promise<boolean> => {
     for (const test of tests) if (await ifAnswered(() => test(signal))) return true;

@@ -1,4 +1,4 @@
-import { type Act, milliseconds, type Step } from "#events";
+import { type Act, type BuiltinAct, milliseconds, type Step } from "#events";
 import type { Ports } from "../define/define.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { needsAgent } from "../rules/ways.ts";
@@ -38,7 +38,8 @@ export async function cordonUnless(
   options: Pick<Act, "mayFail"> = {},
 ): Promise<string | null> {
   const act = { ...cordoning(machine, step, ports, { instead: `lightsout power cycle ${machine} --hard` }), ...options };
-  const { code, seen } = await performCordon(unlessNeedless(whyNot, act), step, ports);
+  const conditional: BuiltinAct = { ...unlessNeedless(whyNot, act), whyNotAsk: whyNot };
+  const { code, seen } = await performCordon(conditional, step, ports);
   return code === "not-needed" ? seen : null;
 }
 

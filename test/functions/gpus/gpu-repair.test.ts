@@ -407,6 +407,58 @@ describe("other machines", () => {
   });
 });
 
+describe("an open approval request", () => {
+  async function asking(failure: GpuFailure) {
+    const site = await start({ each: { trust: "ask" } });
+    await site.fail(failure);
+    const run = await site.nth();
+    const questions = async () => (await site.rig.journal(run)).filter(({ is }) => is === "asked").length;
+    await site.rig.until("it asks", questions);
+    return { ...site, run, questions };
+  }
+
+  test("is withdrawn when somebody restarts the machine, and the GPUs are verified without approval", async () => {
+    const { box, end, listed, questions, run } = await asking({ xid: 119, curedBy: "reboot" });
+    box.goDown("firmware");
+    expect([await end(run), await questions(), box.writes, await listed()]).toEqual([expect.stringMatching(/^ok: repaired/), 1, [], []]);
+  });
+
+  test("is withdrawn when the fault is dismissed", async () => {
+    const { box, end, ports, run } = await asking({});
+    const ids = (await ports.gpus.of(machine)).faults.map(({ id }) => id);
+    await ports.gpus.end(machine, ids, { how: "dismissed", why: "a false alarm" });
+    expect([await end(run), box.writes]).toEqual([expect.stringMatching(/^ok: no GPU has a fault/), []]);
+  });
+
+  test("is made again if that restart has not helped, and nothing changes before the answer", async () => {
+    const { at, box, end, questions, restarts, rig, run, state } = await asking({ curedBy: "cold-cycle" });
+    box.goDown("firmware");
+    await rig.until("it asks again", async () => (await questions()) === 2);
+    await rig.pass(10);
+    expect([await questions(), box.writes]).toEqual([2, []]);
+    await rig.answer(run, true);
+    await at(run, "let it be off long enough");
+    expect(state().takesGpuPods).toBe(false);
+    expect([await end(run), restarts(), state()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce, serves]);
+  });
+
+  test("is not made again after a recovery has restarted the machine", async () => {
+    const { box, end, nth, rig, state } = await asking({});
+    box.hang();
+    await rig.answer(await nth(1, machine, "node-lost"), true);
+    expect([await end(nth(2)), state()]).toEqual([expect.stringMatching(/^ok: repaired/), serves]);
+  });
+
+  test("for NVSentinel's reboot is withdrawn with its label", async () => {
+    const { box, end, nth, rig } = await start({ each: { trust: "ask" }, rig: { policy: { rebootLabel: label } } });
+    box.node.labels[label] = "requested-by-nvsentinel";
+    const run = await nth(1, machine, "reboot-request");
+    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+    delete box.node.labels[label];
+    expect([await end(run), box.writes]).toEqual(["ok: the request was withdrawn", []]);
+  });
+});
+
 describe("old signs", () => {
   test.each([
     [119, "report"],
