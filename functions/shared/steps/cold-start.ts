@@ -46,7 +46,7 @@ export async function approvePlan(plan: ColdPlan, step: Step, ports: Ports): Pro
   }
   if (isEmpty && observed) {
     throw new RefusedError(`No machine can be powered on: trust is observe for ${listed(observed)}`, {
-      hint: `Run \`lightsout trust ${observed[0]} ask\` for each machine, or \`lightsout trust --pool <pool> ask\`. Then repeat the cold start`,
+      hint: "Run `lightsout trust <machine> ask` for each machine, or `lightsout trust --pool <pool> ask`. Then repeat the cold start",
     });
   }
   const ask = questionOf(plan, ports);
