@@ -7,9 +7,11 @@ test("nothing is left over after a busy time, when faults are removed and questi
   const place = await openPlace("embedded", { nats: "", newNats: "" });
   onTestFinished(() => place.close());
   const said: string[] = [];
-  const { events, left, trends } = await soak(place, { workers: 1, minutes: 0.25, seed: 4, mix: "quick", say: (line) => said.push(line) });
+  // Request 12 power-cycles m-4, whose OpenBMC ignores the force-off, and no later request concerns that machine.
+  const work = { minutes: 0.25, requests: 16, seed: 4, mix: "quick" } as const;
+  const { events, left, trends } = await soak(place, { ...work, workers: 1, say: (line) => said.push(line) });
   expect(left, said.join("\n")).toEqual([]);
-  expect(events).toBeGreaterThan(0);
+  expect(events).toBe(work.requests);
   expect(trends.rss.level).toBeGreaterThan(50_000_000);
   expect(trends.descriptors.level).toBeGreaterThan(10);
 });

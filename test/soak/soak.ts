@@ -1,5 +1,6 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import type { AttentionEntry, RunSummary } from "#events";
 import { answerPeople } from "#test/chaos/people.ts";
 import { type Mix, nextRequest } from "#test/chaos/requests.ts";
 import { names, type Place } from "#test/chaos/site.ts";
@@ -19,6 +20,16 @@ export interface Soaked {
   readonly left: readonly string[];
 }
 
+interface SoakOptions {
+  readonly workers: number;
+  readonly minutes: number;
+  /** Ends after this many requests instead, so that a seed sends the same requests on a slow and on a fast host. */
+  readonly requests?: number;
+  readonly seed: number;
+  readonly mix?: Mix;
+  say(line: string): void;
+}
+
 /** How long recovery may take after the faults are removed: an hour of lab time. */
 const settleMs = 3_600_000;
 const samplesOfRun = 60;
@@ -27,11 +38,8 @@ const samplesOfRun = 60;
  * Keeps workers busy and measures them: people give orders, machines hang, BMCs fail, lists are read. No worker is killed, because this
  * looks for what a long-running worker accumulates. Then it removes all faults and waits.
  */
-export async function soak(
-  place: Place,
-  options: { workers: number; minutes: number; seed: number; mix?: Mix; say: (line: string) => void },
-): Promise<Soaked> {
-  const { minutes, mix = "mixed", say, seed } = options;
+export async function soak(place: Place, options: SoakOptions): Promise<Soaked> {
+  const { minutes, mix = "mixed", requests, say, seed } = options;
   const { rack } = place.site;
   const dice = createDice(seed);
   const workers = await Promise.all(Array.from({ length: options.workers }, () => place.site.start()));
@@ -44,8 +52,9 @@ export async function soak(
   const everyMs = (minutes * 60_000) / samplesOfRun;
   let events = 0;
   let latencies: number[] = [];
+  const hasMoreWork = (): boolean => (requests === undefined ? performance.now() < endAt : events < requests);
   // On a busy machine a short run lasts until there is something to compare.
-  for (let next = begun + everyMs; performance.now() < endAt || samples.rss.length < 3; ) {
+  for (let next = begun + everyMs; hasMoreWork() || samples.rss.length < 3; ) {
     events += 1;
     latencies.push(...(await work(place, workers, dice, nextRequest(dice, mix, seed, events))));
     await sleep(dice(1000));
@@ -64,7 +73,10 @@ export async function soak(
     );
   }
   const trends = Object.fromEntries(Object.entries(samples).map(([name, all]) => [name, trendOf(all)])) as Record<Figure, Trend>;
-  return { events, trends, left: await settle(place, workers) };
+  const [worker] = workers as [WorkerProcess];
+  const left = await settle(place, worker);
+  if (left.length > 0) for (const { what, why } of await attentionOf(worker)) say(`needs attention: ${what}. ${why}`);
+  return { events, trends, left };
 }
 
 /** One piece of work, and lists that people look at. Returns how long each request took, in milliseconds. */
@@ -94,10 +106,9 @@ function sizeOf({ servers, site }: Place): number {
     .reduce((sum, { name, parentPath }) => sum + (statSync(join(parentPath, name), { throwIfNoEntry: false })?.size ?? 0), 0);
 }
 
-/** Mends everything, answers what is asked, switches on what is off, and tells what is left over. */
-async function settle(place: Place, workers: readonly WorkerProcess[]): Promise<readonly string[]> {
+/** Removes all faults, acts as an operator would, and returns what is left over. */
+async function settle(place: Place, worker: WorkerProcess): Promise<readonly string[]> {
   const { rack } = place.site;
-  const [worker] = workers as readonly [WorkerProcess];
   for (const name of names) mend(place, name);
   let left: readonly string[] = [];
   for (const end = rack.clock.mono() + settleMs; rack.clock.mono() < end; ) {
@@ -105,11 +116,31 @@ async function settle(place: Place, workers: readonly WorkerProcess[]): Promise<
     if (left.length === 0) break;
     await answerPeople(worker);
     // What people switched off stays off, and cordoned, until they want it on again.
-    for (const machine of names.filter((name) => rack.host(name).power() === "off"))
+    const off = names.filter((name) => rack.host(name).power() === "off");
+    for (const machine of new Set([...off, ...(await advisedAfterAbandon(worker))]))
       await worker.call("POST", "/v1/events", { type: "power-on-requested", data: { machine } });
     await rack.clock.sleep(20_000);
   }
   return left;
+}
+
+const attentionOf = async (worker: WorkerProcess): Promise<AttentionEntry[]> =>
+  (await worker.call<{ attention: AttentionEntry[] }>("GET", "/v1/attention")).attention;
+
+/**
+ * The machines for which Lightsout advises `power on`, because an abandoned run keeps its cordon. Advice about other runs is ignored, so
+ * that a run which forgets its cleanup still fails the test.
+ */
+async function advisedAfterAbandon(worker: WorkerProcess): Promise<string[]> {
+  const machines: string[] = [];
+  for (const { actions = [], kind } of await attentionOf(worker)) {
+    const machine = actions.find(({ verb }) => verb === "power on")?.target;
+    const run = actions.find(({ verb }) => verb === "show")?.target;
+    if (kind !== "left" || machine === undefined || run === undefined) continue;
+    const { summary } = await worker.call<{ summary: RunSummary }>("GET", `/v1/runs/${run}`);
+    if (summary.outcome?.status === "cancelled") machines.push(machine);
+  }
+  return machines;
 }
 
 function marksOf({ site: { rack } }: Place, name: string): readonly string[] {
