@@ -193,7 +193,7 @@ export interface PowerStatus {
    * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
    */
   readonly seems?: "off";
-  /** With `unknown`: the BMC reports Off in one place, but not in another that must follow. */
+  /** With `unknown` or `on`: the BMC reports Off in one place, but not in another that must follow. */
   readonly contradicted?: true;
   /** With `off`: a person says so, and the device cannot tell. */
   readonly attested?: true;

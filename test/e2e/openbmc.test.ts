@@ -34,3 +34,18 @@ test.concurrent.for([false, true])(
     await context.expect.poll(attention, { interval: 1000, timeout: 90_000 }).toEqual(cause);
   },
 );
+
+test.concurrent("after a force-off without effect, the advice returns the running machine to service", async (context) => {
+  const scene = await startScene(context, { machines: smallRack("openbmc") });
+  scene.host("gpu").faults.ignores.add("force-off");
+  await scene.call("POST", "/v1/events", { type: "power-cycle", data: { machine: "gpu", hard: true } });
+  const { last, summary } = await scene.ended("gpu", "power-cycle");
+  expect(last).toMatchObject({ is: "parked", reason: cause });
+  await scene.call("POST", `/v1/runs/${summary.run}/resume`, { word: "abandon" });
+  const leftover = async () => (await scene.call("GET", "/v1/attention")).attention.find(({ kind }) => kind === "left");
+  expect((await scene.until("the cordon is reported", leftover)).commands[0]).toBe("lightsout power on gpu");
+
+  await scene.call("POST", "/v1/events", { type: "power-on-requested", data: { machine: "gpu" } });
+  expect((await scene.ended("gpu", "power-on")).last).toMatchObject({ status: "ok" });
+  expect([scene.cordoned("gpu"), scene.counts("gpu")]).toEqual([false, { off: 0, on: 0, reset: 0 }]);
+});

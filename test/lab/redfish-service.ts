@@ -78,6 +78,8 @@ export function createRedfishService(options: {
     options.restart();
     if (personality.events?.forgets) events.subscriptions.clear();
     state.sessions.clear();
+    // x86-power-control reads the power-good signal when it starts.
+    delete state.forcedAtStart;
     firmware.restarted();
   };
   const firmware = createLabFirmware({ host, clock: options.clock, personality, refuse: error, restart });

@@ -9,7 +9,7 @@ import { optional } from "./optional.ts";
 /** Checks a system's power state against its chassis. Only Off costs a request. */
 export type ChassisCheck = (status: PowerStatus, client: Client, service: Service, signal?: AbortSignal) => Promise<PowerStatus>;
 
-/** How long a chassis may take to follow its system. After that a silent machine seems off, so that it can still be powered on. */
+/** How long a chassis may take to follow its system. After that, the machine's own response or silence decides. */
 const followMs = minuteMs;
 
 /** The values of ChassisType for a box that loses power with its machine, unlike an enclosure or the BMC's own board. */
@@ -43,11 +43,18 @@ export function createChassisCheck(clock: Clock, life: Life | undefined): Chassi
     differsSince ??= clock.mono();
     const isOverdue = clock.mono() - differsSince >= followMs;
     const sign = isOverdue ? await life?.(signal).catch(() => undefined) : undefined;
+    const conflict = `the system reads Off, but its chassis is ${power}`;
+    // After a force-off without effect, the system reads Off until the BMC restarts. The machine must be able to return to service.
+    if (power === "On" && sign?.answered) {
+      const todo = "The BMC could not press the power button, and may ignore further requests: restart or update the BMC";
+      return { state: "on", contradicted: true, raw: `on (${sign.seen}; ${conflict})`, todo };
+    }
     return {
       state: "unknown",
+      // A silent machine seems off, so that it can still be powered on.
       ...(isOverdue && !sign?.answered && !signal?.aborted && { seems: "off" }),
       contradicted: true,
-      raw: `unknown (the system reads Off, but its chassis is ${power})`,
+      raw: `unknown (${conflict})`,
       todo: "Check whether the machine still has power. If it does, the BMC cannot press its power button: restart or update the BMC",
     };
   };

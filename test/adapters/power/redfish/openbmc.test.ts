@@ -42,6 +42,18 @@ describe("Off needs the chassis too", () => {
     await expect(firmware.update(permit("flash"), await image("bios"))).rejects.toThrow("only while the machine is off");
   });
 
+  test("a machine that still responds after a minute is on, with a warning until its BMC restarts", async () => {
+    const { forceOff, host, pass, power, time } = await start({ life: async () => ({ answered: true, seen: "Talos responds" }) });
+    host.faults.ignores.add("force-off");
+    await forceOff();
+    expect((await power.state()).state).toBe("unknown");
+    time.now += 60_000;
+    expect(await power.state()).toMatchObject({ state: "on", contradicted: true, todo: expect.stringContaining("restart") });
+    await power.resetController(permit("reset-controller"));
+    await pass(300);
+    expect(await power.state()).toEqual({ state: "on", raw: "On" });
+  });
+
   test.each([
     ["an enclosure", { ChassisType: "Enclosure" }],
     ["the BMC's own board", { ChassisType: "Component" }],
