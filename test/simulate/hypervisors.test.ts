@@ -30,6 +30,13 @@ test.each([
   expect([fencesIn(story).length, violations], story.join("\n")).toEqual([times, []]);
 });
 
+test("a VM that hangs beside a dead host is recovered", async () => {
+  const history = historyOf([goesOff, happening(480, "hangs", "worker-2")]);
+  const { story, violations } = await simulate({ ...history, days: 0.02 }, { settles: false });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(fencesIn(story).filter((line) => line.includes("worker-2"))).toHaveLength(1);
+});
+
 test("a fence from a remembered host is found", async () => {
   const remembered = new Map<string, VmPlacement["host"]>();
   const power: Sabotage["power"] = (real) => ({

@@ -163,6 +163,10 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const silent = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
     // The VMs of one silent host are one failure.
     const lost = [...Map.groupBy(silent, ({ name }) => hypervisors?.silentHostOf(name) ?? name).values()].map(([first]) => first);
+    // One silent host does not stop the recovery of a single VM on a healthy host, however small the site is.
+    const beside = lost.filter(({ name }) => name !== sent.machine);
+    const hasHealthyHost = hypervisors?.vm(sent.machine) && !hypervisors.silentHostOf(sent.machine);
+    if (hasHealthyHost && beside.length === 1 && hypervisors.silentHostOf(beside[0].name)) return undefined;
     const most = Math.max(1, Math.min(0.2 * world.machines().length, 10));
     // In the hour after its failed recovery, a machine counts however long before the others it failed.
     const others = lost.filter((one) => one.name === sent.machine || !isGivenUp(one.name, 0));
