@@ -10,7 +10,7 @@ import { minuteMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
 import { adviceForHold, manualStep } from "./advice.ts";
 import { hasBmcAndOutlets, isRejected } from "./devices.ts";
-import { adviceForQuestion, isRestarting, runsOf } from "./machine-runs.ts";
+import { adviceForQuestion, isRestarting, openRevivalOf, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
 
 interface DownHost {
@@ -76,7 +76,7 @@ const isRestartingHost = (run: RunSummary): boolean => isRestarting(run) || (run
 
 /** The command that restarts a host at its outlets, if its BMC is silent. */
 function revivalOf({ machine }: SeenHost, site: SiteRecords): Action[] {
-  if (machine === undefined || !hasBmcAndOutlets(machine, site)) return [];
+  if (machine === undefined || !hasBmcAndOutlets(machine, site) || openRevivalOf(machine, site)) return [];
   const power = site.power.get(machine);
   return power?.silent && !isRejected(power.silent) && !failedRevival(site.ledger.get(machine), power)
     ? [lightsout("revive", machine)]

@@ -1,6 +1,6 @@
 // What the open runs do for a machine, and what they need from a person.
 
-import { hypervisorLost } from "../catalogue/power.ts";
+import { hypervisorLost, reviveRequested } from "../catalogue/power.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { approvalCommand } from "../problems/approval-command.ts";
 import { lightsout } from "../problems/command.ts";
@@ -18,6 +18,10 @@ export function runsOf(machine: string, { runs }: SiteRecords): readonly RunSumm
   indexes.set(runs, index);
   return index.get(machine) ?? [];
 }
+
+/** The machine's open `revive` run. A second request would only wait behind it. */
+export const openRevivalOf = (machine: string, site: SiteRecords): RunSummary | undefined =>
+  runsOf(machine, site).find(({ event }) => builtinTypeOf(event) === reviveRequested.type);
 
 /** Whether the run waits for a person, a guard or a device. */
 export const isBlocked = ({ guard, stalled, status }: RunSummary): boolean =>

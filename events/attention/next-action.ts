@@ -12,7 +12,7 @@ import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, man
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
 import { adviceForGuest } from "./hosts.ts";
-import { adviceForParked, adviceForQuestion, handlingRun, isRestarting, isStoppedMidway, runsOf } from "./machine-runs.ts";
+import { adviceForParked, adviceForQuestion, handlingRun, isRestarting, isStoppedMidway, openRevivalOf, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
 type Rule = (machine: string, site: SiteRecords) => Advice | undefined;
@@ -119,6 +119,9 @@ const ifDeviceFails: Rule = (machine, site) => {
     return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
   // Cutting the outlets would interrupt a boot.
   if (run?.switched && isRestarting(run)) return undefined;
+  const revival = openRevivalOf(machine, site);
+  if (revival?.status === "asking") return adviceForQuestion(revival);
+  if (revival) return { commands: [lightsout("show", revival.run), lightsout("why", machine)] };
   return { commands: [lightsout("revive", machine), lightsout("why", machine), doctor] };
 };
 

@@ -1,4 +1,3 @@
-import { reviveRequested } from "../catalogue/mod.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import type { PowerFailure } from "../observed/power-failure.ts";
 import { lightsout } from "../problems/command.ts";
@@ -8,6 +7,7 @@ import { failedRevival } from "../state/ledger.ts";
 import { listed } from "../util/text/words.ts";
 import { manualStep } from "./advice.ts";
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
+import { openRevivalOf } from "./machine-runs.ts";
 import { hasManualFence, isOperatorFencing } from "./manual-fences.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
@@ -23,7 +23,7 @@ export function silentBmcs(site: SiteRecords): Problem[] {
     if (isOperatorFencing(machine, site)) return "nothing";
     if (!bmc) return mains ? "outlets" : "nothing";
     if (isRejected(one)) return "bmc";
-    if (mains && site.runs.some(({ event, key }) => key === machine && builtinTypeOf(event) === reviveRequested.type)) return "nothing";
+    if (mains && openRevivalOf(machine, site)) return "nothing";
     return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "failedRevivals" : "bmc";
   };
   const { bmc = [], failedRevivals = [], outlets = [] } = Object.groupBy(silent, kindOf);

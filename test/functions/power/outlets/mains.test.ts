@@ -240,6 +240,23 @@ describe("the revival of a BMC", () => {
     expect([sent(), box.did.drain, serves(box)]).toEqual([["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on"], 1, true]);
   });
 
+  test("is not offered again while it waits for approval or for a guard", async () => {
+    const { answer, box, clock, order, runtime, say } = await startSilent();
+    const offeredLater = async () => {
+      await clock.sleep(11 * minutes);
+      return (await runtime.attention.all()).flatMap(({ commands }) => commands);
+    };
+    box.hang();
+    await clock.sleep(11 * minutes);
+    const run = await order("revive-requested");
+    const whileAsking = await offeredLater();
+    expect(whileAsking).toContain(`lightsout approve ${run}`);
+    expect(whileAsking).not.toContain("lightsout revive box");
+    await say("freeze-requested", { reason: "lunch" });
+    await answer(run, true);
+    expect(await offeredLater()).not.toContain("lightsout revive box");
+  });
+
   test("that does not help asks for a person on site, and is tried again only after the BMC has answered", async () => {
     const { agreed, attention, box, clock, order, result } = await startSilent();
     box.bmc.broken = true;
