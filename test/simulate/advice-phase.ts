@@ -100,7 +100,9 @@ function createFollower({ scene, story, wrong }: Stage) {
     judgeEndedRuns(): void {
       for (const request of requests.values().filter(({ run }) => run.ended !== undefined)) {
         requests.delete(request);
-        if (request.run.isRefused) wrong(adviceIsAccepted, `the run of ${request.command} was refused: ${request.run.reason}`);
+        const { hasBmcReturned = false, isRefused, reason } = request.run;
+        if (isRefused && !observed.except("stale-advice", hasBmcReturned))
+          wrong(adviceIsAccepted, `the run of ${request.command} was refused: ${reason}`);
         wrong(adviceIsHarmless, findHarm(request, scene));
       }
     },

@@ -62,6 +62,8 @@ export interface SeenRun {
   failed: boolean;
   ok: boolean;
   isRefused?: boolean;
+  /** It found its BMC silent, and that BMC came back by itself before the run could act. */
+  hasBmcReturned?: boolean;
   /** Why it ended as it did. */
   reason?: string | undefined;
   /** The reason of a wake or a sleep that Lightsout has decided itself. */
@@ -293,6 +295,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       if (fact.is === "decided" && fact.approved && one?.yes.at(-1)?.includes("serial ")) one.wrote.clear();
       // A rebuild that begins anew asks again.
       if (fact.is === "decided" && fact.approved && fact.step === "wipe it") one?.wrote.clear();
+      if (one && fact.is === "outcome" && fact.code === "bmc-responds") one.hasBmcReturned = true;
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       if (one.machine !== "") one.offsAtEnd = world().machine(one.machine).did.off;
