@@ -1,5 +1,6 @@
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import {
+  type Advice,
   bucketCopy,
   encodeToken,
   type LedgerEntry,
@@ -31,9 +32,9 @@ export function findFalseProofs({ picture }: Pick<RuntimeContext, "picture">, in
   };
 }
 
-type Advice = Pick<Problem, "commands" | "hands" | "why">;
+type ExplainedAdvice = Advice & Pick<Problem, "why">;
 
-const problemOf = (machine: string, advice: Advice): Problem => ({
+const problemOf = (machine: string, advice: ExplainedAdvice): Problem => ({
   kind: "false-proof",
   subject: machine,
   severity: "urgent",
@@ -42,7 +43,7 @@ const problemOf = (machine: string, advice: Advice): Problem => ({
   ...advice,
 });
 
-function adviceFor(machine: Machine, entry: LedgerEntry | undefined, readsOff: boolean): Advice {
+function adviceFor(machine: Machine, entry: LedgerEntry | undefined, readsOff: boolean): ExplainedAdvice {
   const { bmc, name } = machine;
   const [release, drill] = [lightsout("release", name), lightsout("drill", name)];
   if (!hasBmcThatCuts(machine)) return { why: "It is quarantined", hands: `Check the volumes of ${name}`, commands: [release] };
