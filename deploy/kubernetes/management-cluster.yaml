@@ -60,7 +60,7 @@ spec:
         # Some provisioners create world-writable volumes, which Lightsout refuses to use. This creates a private folder inside.
         - name: private-folder
           # Build deploy/Dockerfile and push it to your own registry. A name without a registry would pull an unrelated image.
-          image: registry.example/lightsout:0.8.0
+          image: registry.example/lightsout:0.9.0
           command: [mkdir, -p, -m, "0700", /volume/state]
           securityContext:
             allowPrivilegeEscalation: false
@@ -70,7 +70,7 @@ spec:
             - { name: state, mountPath: /volume }
       containers:
         - name: lightsout
-          image: registry.example/lightsout:0.8.0
+          image: registry.example/lightsout:0.9.0
           resources:
             requests: { cpu: 100m, memory: 256Mi }
           securityContext:

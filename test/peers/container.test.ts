@@ -111,7 +111,7 @@ podman image inspect lightsout localhost/base --format 'size {{.Size}}'
 `);
   expect(said).toContain(`[ghcr.io/some-owner/lightsout:${version}] https://forge.example/Some-Owner/Lightsout`);
   expect(said).toMatch(/^desk-01 +no Node/m);
-  expect(said).toContain("Lightsout 0.8.0 is running at http://127.0.0.1:7480 and is healthy");
+  expect(said).toContain("Lightsout 0.9.0 is running at http://127.0.0.1:7480 and is healthy");
   expect(said.match(/Read-only file system/g)).toHaveLength(2);
   expect(said).toMatch(/^1000 se\$cr #et$/m);
   const [whole = 0, before = 0] = [...said.matchAll(/^size (\d+)$/gm)].map(([, size]) => Number(size));

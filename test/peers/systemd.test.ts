@@ -109,7 +109,7 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
     expect(said("reloaded"), story).toContain("from-the-trial");
     expect(said("reloaded"), story).toContain("desk-02");
     expect(said("typed")).toContain("/var/lib/lightsout/STOP has existed since");
-    expect(said("typed")).toContain("Lightsout 0.8.0 is running at http://127.0.0.1:7480");
+    expect(said("typed")).toContain("Lightsout 0.9.0 is running at http://127.0.0.1:7480");
     expect(said("refused"), story).toContain("chmod o-w /etc/lightsout/lightsout.yaml");
     expect(said("result")).toBe("Result=success\nNRestarts=0\n");
   },
