@@ -15,6 +15,8 @@ export interface LifeMark {
   readonly signs?: "alive" | "refusing" | "none";
   /** Whether its boot signal has moved. */
   readonly signalMoved?: boolean;
+  /** What its BMC reports that rules out a power cycle; `null` if the BMC reports no such activity, or is silent. */
+  readonly activity?: { readonly code: "firmware" | "bmc-busy" | "bmc-booting"; readonly why: string } | null;
 }
 
 /** The value of a mark that has shown a start. */

@@ -86,12 +86,12 @@ describe.skipIf(!fakepve)("our Proxmox driver against fakepve", () => {
     expect(await pve.ask("pve.guest(100).status")).toBe("running");
   });
 
-  test("without quorum, a VM is busy and its start is refused for now", async () => {
+  test("without quorum, a stopped VM can be fenced, and its start is refused for now", async () => {
     const { power } = await rig();
     await power.off(permitFor("force-off"), "hard");
     await pve.ask("pve.lose_quorum()");
     expect((await power.placement()).isQuorate).toBe(false);
-    expect((await power.activity()).busy).toContain("quorum");
+    expect((await power.activity()).busy).toBeUndefined();
     const refusal = await failure(power.on(permitFor("power-on")));
     expect(pauseAfterRefusal(refusal)).toBeDefined();
   });

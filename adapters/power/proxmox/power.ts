@@ -147,9 +147,10 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     bootOverride: async (signal) => overrideOf(await config(signal)),
     async activity(signal) {
       const found = await read("/status/current", signal);
-      const { data: now } = found;
-      const busy = whyBusy(now) ?? ((await hasQuorum(found, signal)) === false ? noQuorum : undefined);
-      return { firmwareUpdate: false, ...(busy !== undefined && { busy }), raw: powerOf(now).raw };
+      const { raw, state } = powerOf(found.data);
+      // The fence of a stopped VM sends nothing, so only its start has to wait for the quorum.
+      const busy = whyBusy(found.data) ?? (state !== "off" && (await hasQuorum(found, signal)) === false ? noQuorum : undefined);
+      return { firmwareUpdate: false, ...(busy !== undefined && { busy }), raw };
     },
     async about(signal) {
       const found = await read("/status/current", signal);
