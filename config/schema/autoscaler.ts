@@ -29,9 +29,15 @@ export type AutoscalerConfig = z.output<typeof autoscaler>;
 /** Who scales a pool. */
 export const scalerOf = ({ by }: ScaleConfig, configured: AutoscalerConfig | undefined) => by ?? (configured ? "autoscaler" : "lightsout");
 
-/** What cluster-autoscaler cannot work with in the `scale` of a pool. */
+/** Finds a key in a pool's `scale` that does not work with the pool's scaler. */
 export function scalerProblem(scale: ScaleConfig, configured: AutoscalerConfig | undefined): ConfigFinding | undefined {
-  if (scalerOf(scale, configured) !== "autoscaler") return undefined;
+  const scaler = scalerOf(scale, configured);
+  if (scale.consolidate && scaler !== "lightsout") {
+    const reason = scaler === "orders" ? "its machines sleep only on request" : "cluster-autoscaler scales it";
+    const message = `Lightsout cannot consolidate this pool, because ${reason}`;
+    return { path: ["consolidate"], message, fix: "Remove this key, or set by: lightsout" };
+  }
+  if (scaler !== "autoscaler") return undefined;
   if (!configured)
     return { path: ["by"], message: "The key autoscaler is missing", fix: "Set autoscaler: { listen, tls }, or remove this key" };
   const message = "The Nodes of sleeping machines would stay NotReady, and cluster-autoscaler stops when many Nodes are not Ready";

@@ -24,6 +24,11 @@ export const scale = section({
   idle: between("10m", "7d")
     .prefault("10m")
     .describe("How long a machine must be empty before it sleeps; never less than three times its boot time."),
+  consolidate: flag
+    .default(false)
+    .describe(
+      "Steer new pods away from machines whose pods fit elsewhere, and after an hour move services off those that are at most half used. Jobs never move. Takes precedence over drain.",
+    ),
   drain: flag.default(false).describe("Also put a machine to sleep if its pods fit on other machines that are awake."),
   node: choice(["delete", "keep"]).prefault("delete").describe("What happens to the Node object while its machine is asleep."),
   airing: between("1d", "300d")

@@ -61,6 +61,7 @@ export interface Scale {
   readonly airing: Duration;
   readonly wakesPerDay?: number;
   readonly drain: boolean;
+  readonly consolidate?: boolean;
   readonly node: "delete" | "keep";
   /** Who decides when the pool's machines wake and sleep. */
   readonly by: "lightsout" | "autoscaler" | "orders";
