@@ -36,7 +36,7 @@ export const manualStep = (code: ManualCode, hands: string, machine: string, ...
 
 const returnFirst = (machine: string): string => `Return ${machine} to service first`;
 
-const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
+export const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
   mains !== undefined || (bmc !== undefined && bmc.can?.includes("off") !== false);
 
 /** The manual step for a machine that a restart has not brought back. */

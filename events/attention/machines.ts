@@ -3,23 +3,24 @@ import { lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
 import { withCommands } from "../problems/suggestion.ts";
 import type { Obligation } from "../runs/journal.ts";
+import type { RunSummary } from "../runs/runs.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../state/ledger.ts";
 import { dayMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
-import { adviceForMarks, byHand, lookAt, manualStep } from "./advice.ts";
+import { adviceForMarks, byHand, canBeCut, lookAt, manualStep } from "./advice.ts";
 import { hasBmcAndOutlets } from "./devices.ts";
 import { downHosts, problemsOfHosts } from "./hosts.ts";
 import { leftOffByFunctions } from "./left-off.ts";
 import { lostMachines } from "./lost.ts";
-import { handlingRun, isStoppedMidway } from "./machine-runs.ts";
+import { handlingRun, isBlocked, isStoppedMidway } from "./machine-runs.ts";
 import { manualFences } from "./manual-fences.ts";
 import { nextAction, nextActionOfGroup } from "./next-action.ts";
 import { overdueFunctions } from "./overdue.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
 import { silentBmcs } from "./silent.ts";
-import { groupByPlace, isDown, isMissed, isOff, mayLackPower, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
+import { groupByPlace, isDown, isHeld, isMissed, isOff, mayLackPower, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
 export function problemsOfMachines(site: SiteRecords): Problem[] {
@@ -254,10 +255,22 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   return [...ours, ...theirs];
 }
 
+/** A recovery's run also exists when it can do nothing, and the reader must not rely on it then. */
+function recoveryState(run: RunSummary, site: SiteRecords): string {
+  const { key: machine, switched } = run;
+  if (!canBeCut(site.placeOf(machine))) return "Lightsout cannot power-cycle it";
+  if (!switched && isHeld(machine, site)) return "a hold prevents its recovery";
+  if (!switched && site.isObserved?.(machine)) return "its trust level, observe, prevents its recovery";
+  const isDeviceSilent = site.power.get(machine)?.silent !== undefined;
+  const isWaiting = isBlocked(run) || isDeviceSilent || site.freeze !== undefined || (!switched && site.paused?.has(machine));
+  return isWaiting ? "its recovery cannot continue yet" : "its recovery has started";
+}
+
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
 export function lostControlPlanes(site: SiteRecords, others: readonly Problem[]): Problem[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(builtinTypeOf(event)) && site.placeOf(key)?.role === "control-plane");
-  return recoveries.flatMap(({ key: machine, reason, status, switched }): Problem | [] => {
+  return recoveries.flatMap((run): Problem | [] => {
+    const { key: machine, reason, status, switched } = run;
     const severity = severityOfDown([machine], site);
     const namesIt = (other: Pick<Problem, "severity" | "machines">) =>
       [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
@@ -269,7 +282,7 @@ export function lostControlPlanes(site: SiteRecords, others: readonly Problem[])
     }
     const state = site.diagnoses?.get(machine)?.isBeyondRecovery
       ? "is unhealthy. It still responds, so its recovery will not restart it"
-      : "stopped responding, and its recovery has started";
+      : `stopped responding, and ${recoveryState(run, site)}`;
     return { ...about, kind: "control-plane", what: `The control plane ${machine} ${state}` };
   });
 }

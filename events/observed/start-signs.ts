@@ -76,7 +76,8 @@ function signOfStart(before: LifeMark, read: LifeMark, gap: GapFinding | undefin
   if (hasChanged("lease")) return "lease";
   if (read.power === "on" && before.power === "silent" && gap !== "harmless") return "bmc";
   if (hasChanged("apiOutage") && read.apiOutage !== 0) return "api-outage";
-  return hasChanged("signs") || (hasChanged("signalMoved") && read.signalMoved) ? "activity" : undefined;
+  // The boot signal is compared with its healthy value, so even the first reading can show a start, such as a watchdog's reset.
+  return hasChanged("signs") || (read.signalMoved && !before.signalMoved) ? "activity" : undefined;
 }
 
 /** An instance of an earlier release writes only `started`, so a start that no streak has counts too. */

@@ -5,7 +5,7 @@ import type { ReasonKey } from "../shared/rules/readiness-reasons.ts";
 import { wakesOnly } from "../shared/rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
-import { doubtWithoutQuorum, type RecoveryPath, recoveryPathsIn } from "./recovery-path.ts";
+import { doubtWithoutQuorum, recoveryPathsIn } from "./recovery-path.ts";
 
 type Limit = Objection & { readonly code: ReasonKey };
 
@@ -19,7 +19,7 @@ export function createObjections(look: FleetView, guards: readonly Guard[], only
     const against = [...(await preflight(name, path))];
     const doubt = await doubtWithoutQuorum(name, path, look);
     if (doubt) against.push({ against: ["recovery"], guard: "quorum-loss", says: "ask", ...doubt });
-    if (!mains) return [...(await ofBmc(machine, path, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
+    if (!mains) return [...(await ofBmc(machine, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
     // A reading of the outlets confirms that the machine is off only after a drill has verified them.
     if (!isCutByOutlets(machine) || whyUnproven(machine, await look.runtime.settings.drill(name)) === undefined) return against;
     return [ofUnprovenOutlets(machine), ...against.filter(({ guard, says }) => guard !== "mains" || says !== "ask")];
@@ -35,14 +35,14 @@ const ofUnprovenOutlets = (machine: Machine): Limit => ({
 });
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
-async function ofBmc({ bmc, name }: Machine, path: RecoveryPath, { ports, silent }: FleetView): Promise<Limit[]> {
+async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Limit[]> {
   if (!bmc) {
     const reason = "it has no BMC: Lightsout monitors it, but you must power it on and off manually";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
   }
   if (wakesOnly({ bmc })) {
-    const reason = "Lightsout can only wake it, not force it off";
-    return [{ against: ["recovery"], guard: "bmc", says: path.withoutQuorum ? "refuse" : "ask", code: "wake-only", reason }];
+    const reason = "Lightsout can only wake it, so you must restart it by hand if it hangs";
+    return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "wake-only", reason }];
   }
   const power = ports.power.of(name);
   const can = await power.capabilities().catch(ignoreDeviceFailure);

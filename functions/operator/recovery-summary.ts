@@ -1,5 +1,17 @@
-import { type Entry, humanDuration, type Incident, isObject, lastAct, switchesOff, switchesOn } from "#events";
+import {
+  builtinTypeOf,
+  type Entry,
+  humanDuration,
+  type Incident,
+  isObject,
+  isRecovery,
+  lastAct,
+  type RunSummary,
+  switchesOff,
+  switchesOn,
+} from "#events";
 import { sawReady } from "../shared/rules/journals.ts";
+import type { OutageRecord } from "../shared/rules/outage.ts";
 
 const iso = (at: number): string => new Date(at).toISOString();
 
@@ -19,4 +31,12 @@ export function recoverySummary(journal: readonly Entry[], incident: Incident | 
     `${off ? "Power-cycled" : "Powered on"} at ${iso((off ?? on).at)}, Ready at ${iso(ready.at)}.`,
     `Down for ${humanDuration(Math.max(0, ready.at - since))}.`,
   ].join(" ");
+}
+
+/** Describes a restart that Lightsout has not caused, unless `lastRun` is newer, or is the recovery of that outage. */
+export function restartSummary(outage: OutageRecord | undefined, lastRun: RunSummary | undefined): string | undefined {
+  if (outage?.cause !== "restarted" || outage.end === undefined) return undefined;
+  const { end, machine, start } = outage;
+  if (lastRun && Date.parse(lastRun.startedAt) >= (isRecovery(builtinTypeOf(lastRun.event)) ? start : end)) return undefined;
+  return `${machine} had an unexpected restart at ${iso(start)}, and was down for ${humanDuration(end - start)}`;
 }

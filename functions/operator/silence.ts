@@ -29,17 +29,10 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
 }
 
 /** Describes the grace period. `undefined` if there is none, or if a freeze or hold will keep Lightsout from acting when it ends. */
-export function silenceText({
-  frozen,
-  holds,
-  incident,
-  ledger,
-  machine,
-  now,
-  silence,
-  trustInForce,
-  ways,
-}: Omit<Why, "answer">): string | undefined {
+export function silenceText(
+  { frozen, holds, incident, ledger, machine, now, silence, trustInForce, ways }: Omit<Why, "answer">,
+  isWakeOnly: boolean,
+): string | undefined {
   if (!silence || frozen !== undefined || holds.length > 0) return undefined;
   const between = (from: string, to: string) => humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
   const does = trustInForce === "auto" ? "recovers it" : trustInForce === "ask" ? "asks to recover it" : "shows what it would do";
@@ -48,6 +41,7 @@ export function silenceText({
     ? `It ${startTexts[started.sign]} ${between(new Date(started.at).toISOString(), now)} ago, and may be booting`
     : `It has not responded for ${between(silence.since, now)}, and may be restarting`;
   if (ways.length === 0) return `${waits}. It has no BMC and no outlet, so if it stays unresponsive, you must restart it manually`;
+  if (isWakeOnly) return `${waits}. Lightsout can only wake it, so if it hangs, you must restart it manually`;
   const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
   return `${waits}. ${then}${trustInForce === "observe" || started ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }

@@ -85,7 +85,7 @@ const obstacles: readonly Obstacle[] = [
   },
   {
     what: "nothing can cut its power",
-    explains: { blocked: ["no-bmc"], ask: ["wake-only"] },
+    explains: { blocked: ["no-bmc", "wake-only"] },
     isCertain: true,
     exists: ({ facts }) => !facts.mains && facts.bmc?.kind !== "redfish",
   },

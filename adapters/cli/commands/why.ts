@@ -67,12 +67,14 @@ function lines(why: Why, all: boolean): Line[] {
   const diagnosis = why.status?.diagnosis;
   const field = (label: string, texts: readonly (string | false | undefined)[]) =>
     texts.flatMap((text) => (text ? `  ${label.padEnd(11)}  ${text}` : []));
-  const headline = attention.length === 0 ? answer : attention.map((entry) => `${entry.what} ${entry.why}`).join("\n");
+  // In all other cases, `answer` repeats the first attention entry.
+  const lead = attention.length === 0 || why.outage !== undefined ? [answer] : [];
+  const headline = [...lead, ...attention.map((entry) => `${entry.what} ${entry.why}`)].join("\n");
   const above = [headline, ...runs.map(({ cause }) => cause?.text)].join("\n");
   const unlessAbove = (cause: string): string => (above.includes(cause) ? "" : `: ${cause}`);
   return [
-    // `answer` repeats the first attention entry, so it is printed only if there are no entries.
-    ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, now))),
+    ...lead.map((text) => paint("bold", text)),
+    ...attention.flatMap((entry) => attentionLines(entry, now)),
     ...runs.flatMap((run) => runLines(run, { all, headline })),
     "",
     ...field(

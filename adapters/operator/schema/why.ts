@@ -19,7 +19,10 @@ export const why = named(
     .strictObject({
       machine: z.string(),
       now: timestamp.describe("when this was observed, in server time"),
-      attention: z.array(attentionEntry).describe("the machine's problems that need attention, urgent ones first"),
+      attention: z
+        .array(attentionEntry)
+        .describe("the machine's problems that need attention, urgent ones first; those of a current outage precede all others"),
+      outage: text.describe("what is being done about the machine's outage, unless a problem in attention describes that"),
       ledger: ledgerEntry,
       ways: z.array(way),
       incident: incident.exactOptional(),

@@ -43,7 +43,7 @@ export const machineHelp = {
     ],
   },
   "control-plane": {
-    meaning: "A control plane stopped responding, and its recovery has started. etcd may not survive a second failure.",
+    meaning: "A control plane stopped responding. etcd may not survive a second failure.",
     causes: "A crash, a hang, or a power or network failure.",
     steps: [
       step("Follow the recovery", "lightsout show <run> --follow"),

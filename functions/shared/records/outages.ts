@@ -47,6 +47,12 @@ export async function readOutageLog({ picture }: Pick<RuntimeContext, "picture">
   return { outages, machines, coverage: records.get(coverageKey)?.value as Coverage | undefined };
 }
 
+/** The machine's newest outage that has ended. */
+export async function lastEndedOutage(store: Store, machine: string): Promise<OutageRecord | undefined> {
+  const log = await machineLogs(store).get(machineLogKey(machine));
+  return log && (await outageRecords(store).get(outageKey({ machine, number: log.value.next - 1 })))?.value;
+}
+
 /** Adds crash evidence to an outage, open or ended, and replaces earlier evidence. */
 export async function attachEvidence(store: Store, outage: OutageId, { line, signature, source }: CrashEvidence): Promise<void> {
   const evidence = { source: source.slice(0, 40), line: line.slice(0, 300), signature: signature.slice(0, 200) };

@@ -102,7 +102,7 @@ function reasonOf(
   const [last] = story?.runs ?? [];
   const answer = frozen ? (tile.why ?? (last && !last.open && `${last.says} (${last.cause})`)) : why?.answer;
   // The answer quotes the first problem, which is listed directly below.
-  const isListed = problems.some(({ id }) => id === why?.attention[0]?.id);
+  const isListed = !why?.outage && problems.some(({ id }) => id === why?.attention[0]?.id);
   const parts = [
     cause && capital(cause),
     cause ? tile.why : (tile.state === "fault" && !why?.attention.length && tile.why) || (!isListed && answer),
