@@ -19,6 +19,7 @@ export const clusterless: Cluster = {
   drain: noCluster,
   previewDrain: noCluster,
   pods: async () => [],
+  pets: async () => new Map(),
   podsWithOwners: async () => [],
   missingForOwners: async () => [],
   evict: noCluster,

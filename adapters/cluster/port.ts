@@ -32,6 +32,8 @@ export interface Cluster {
   previewDrain(machine: string, signal?: AbortSignal): Promise<readonly PodPreview[]>;
   /** Pods bound to the Node now, DaemonSet and mirror pods marked. */
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
+  /** The pet pods of every machine that has any. It lists all pods of the cluster, so call it rarely. */
+  pets(signal?: AbortSignal): Promise<ReadonlyMap<string, readonly PodView[]>>;
   /** Like `pods`, with what controls each pod. It reads no persistent volumes, so `irreplaceable` is not set for a local one. */
   podsWithOwners(machine: string, signal?: AbortSignal): Promise<OwnedPod[]>;
   /** The permissions that `podsWithOwners` lacks, such as `get replicasets.apps`. */

@@ -123,6 +123,11 @@ export function createFakeCluster(options: {
     },
     previewDrain: async (name) => previewFakeDrain(withNode(name, "drain")),
     pods: async (name) => podsOn(name),
+    async pets() {
+      of(machines[0]?.name ?? "", "read pods");
+      const isPet = ({ irreplaceable }: Pick<PodView, "irreplaceable">): boolean => irreplaceable === "pet";
+      return new Map(machines.filter(({ pods }) => pods.some(isPet)).map(({ name }) => [name, podsOn(name).filter(isPet)]));
+    },
     podsAndReplicas: async (name) => ({ pods: podsOn(name), replicas: replicasOn(of(name, "read pods")) }),
     ...owners,
     ...createFakeReplicas(options, of),

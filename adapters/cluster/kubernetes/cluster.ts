@@ -23,7 +23,7 @@ import { readObjects } from "./objects.ts";
 import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
-import { countReplicas, podView, readPods } from "./pods.ts";
+import { countReplicas, podView, readPets, readPods } from "./pods.ts";
 import { readPodsAndReplicas, readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
@@ -131,6 +131,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     },
     previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
+    pets: (signal) => readPets(access, machineOf, signal),
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
     missingForOwners: (signal) => missingForOwners(client, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,

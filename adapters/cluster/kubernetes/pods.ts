@@ -26,6 +26,27 @@ export async function readPods(access: NodeAccess, machine: string, signal?: Abo
   return listed.flatMap((pod) => podRead(pod, local) ?? []);
 }
 
+/** The time for all pages of the pods of a large cluster. */
+const allPodsMs = 240_000;
+
+/** The pet pods by machine. An annotation can mark a pet, and no selector matches annotations, so all pods are listed. */
+export async function readPets(
+  { client }: NodeAccess,
+  machineOf: (node: string) => string | undefined,
+  signal?: AbortSignal,
+): Promise<ReadonlyMap<string, readonly PodView[]>> {
+  const pets = new Map<string, PodView[]>();
+  const keepIfPet = (object: unknown): void => {
+    const pod = podRead(object, new Set());
+    if (pod?.irreplaceable !== "pet") return;
+    const machine = machineOf(textAt(object, "spec", "nodeName"));
+    if (machine !== undefined) pets.set(machine, [...(pets.get(machine) ?? []), podView(pod)]);
+  };
+  const path = "/api/v1/pods";
+  await client.list({ path, target: path, operation: "list pods", convert: keepIfPet, timeoutMs: allPodsMs, signal });
+  return pets;
+}
+
 /** Names of the persistent volumes that the filter's pods use on the machine's Node. */
 export async function readStayingVolumes(
   access: NodeAccess,

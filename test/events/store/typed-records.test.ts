@@ -62,6 +62,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/out-of-reach.* reachRecord",
     "seen/outages.patterns patternsRecord",
     "seen/part-faults.* partFaultsRecord",
+    "seen/pets.* petsRecord",
     "seen/power-rounds.now roundsRecord (heartbeat)",
     "seen/power.* powerRecord",
     "seen/proposal.* proposalRecord",

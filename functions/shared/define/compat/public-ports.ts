@@ -20,7 +20,7 @@ type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
     | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"
-    | "podsAndReplicas"> {
+    | "podsAndReplicas" | "pets"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }

@@ -83,3 +83,14 @@ test("a pod of a silent Node is replaced while it still terminates, within its b
   expect([await cluster.cordon("m1", earlyEviction), await cluster.uncordon("m1", earlyEviction)]).toEqual(["theirs", "theirs"]);
   expect(await cluster.node("m1")).toMatchObject({ unschedulable: true, cordonedBy: "lab/recovery" });
 });
+
+test("finds the pets of all machines with one list, by label or annotation", async () => {
+  const { api, cluster } = await createRack();
+  const mark = { "lightsout.dev/pet": "true" };
+  api.addPod({ name: "annotated", node: "w1", annotations: mark });
+  api.addPod({ name: "labelled", node: "w1", labels: mark });
+  api.addPod({ name: "unmanaged", node: "w2", owner: "none" });
+  api.addPod({ name: "foreign", node: "other", labels: mark });
+  expect([...(await cluster.pets())]).toMatchObject([["m1", [{ name: "annotated" }, { name: "labelled" }]]]);
+  expect(api.requests.filter(({ path }) => path.includes("/pods"))).toHaveLength(1);
+});
