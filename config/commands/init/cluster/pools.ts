@@ -25,8 +25,12 @@ function kindOf({ traits }: Seen): string {
 
 const likenessOf = (seen: Seen): string => `${kindOf(seen)} ${seen.traits.role === "worker" ? seen.model : ""}`;
 
+const gpuPool = "gpu";
+const isGpuWorker = ({ traits: { gpus = 0, role } }: Seen): boolean => gpus > 0 && role !== "control-plane";
+
 /**
- * Puts new machines into pools, by name. One that is like machines of the file joins their pool. The others get a pool for each kind and
+ * Puts new machines into pools, by name. One that is like machines of the file joins their pool. Other GPU workers share one pool, because
+ * the planner chooses among different machines, and each pool needs its own `scale`, trust and drill. The rest get a pool for each kind and
  * model; machines of one kind whose models are single share one.
  *
  * @param known the machines of the file that are Nodes; @param taken the names of its pools
@@ -39,12 +43,19 @@ export function choosePools(
   const [byLikeness, byKind] = [likenessOf, kindOf].map((keyOf) => usualPools(known, keyOf));
   const alike = Map.groupBy(fresh, likenessOf);
   const isSingle = (seen: Seen): boolean => seen.model === undefined || alike.get(likenessOf(seen))?.length === 1;
-  const poolOf = (seen: Seen) => byLikeness?.get(likenessOf(seen)) ?? (isSingle(seen) ? byKind?.get(kindOf(seen)) : undefined);
+  const hasGpuPool = known.some(({ pool, seen }) => pool === gpuPool && isGpuWorker(seen));
+  const poolOf = (seen: Seen): string | undefined =>
+    byLikeness?.get(likenessOf(seen)) ??
+    (isSingle(seen) ? byKind?.get(kindOf(seen)) : undefined) ??
+    (hasGpuPool && isGpuWorker(seen) ? gpuPool : undefined);
   const joining = Map.groupBy(fresh, poolOf);
   // A machine whose model is not known goes with the first model of its kind.
   const firstOfKind = new Map(fresh.flatMap((seen) => (isSingle(seen) ? [] : [[kindOf(seen), likenessOf(seen)] as const])).toReversed());
-  const groupOf = (seen: Seen): string =>
-    isSingle(seen) ? ((seen.model === undefined ? firstOfKind.get(kindOf(seen)) : undefined) ?? kindOf(seen)) : likenessOf(seen);
+  const groupOf = (seen: Seen): string => {
+    if (isGpuWorker(seen)) return gpuPool;
+    if (!isSingle(seen)) return likenessOf(seen);
+    return (seen.model === undefined ? firstOfKind.get(kindOf(seen)) : undefined) ?? kindOf(seen);
+  };
   const groups = [...Map.groupBy(joining.get(undefined) ?? [], groupOf).values()].toSorted((one, other) => other.length - one.length);
   return new Map([
     ...[...joining].flatMap(([pool, some]) => (pool === undefined ? [] : [[pool, some] as const])),
@@ -64,7 +75,7 @@ function usualPools(known: readonly { readonly seen: Seen; readonly pool: string
 /** The largest pool gets the plain name, and the others say how they differ. */
 function namesFor(group: readonly Seen[]): string[] {
   const { gpus = 0, role } = group[0]?.traits ?? {};
-  const plain = role === "control-plane" ? role : gpus > 0 ? "gpu" : "worker";
+  const plain = role === "control-plane" ? role : gpus > 0 ? gpuPool : "worker";
   const models = new Set(group.flatMap(({ model }) => model ?? []));
   const model = models.size === 1 ? slug([...models].join(), 40) : "";
   return [plain, ...(model ? [`${plain}-${model}`] : [])];

@@ -92,6 +92,19 @@ test("without a yes nothing changes in the cluster, and a later run completes th
   expect(lab.config().cluster).toEqual({ kubeconfig: join(dirname(lab.file), "lightsout.kubeconfig") });
 });
 
+test("different GPU workers share one pool and keep their own GPUs and images, also if one is added later", async () => {
+  const schematic = "ab".repeat(32);
+  const workers = [2, 2, 4, 8].map((gpus, at) => box(`gpu-${at}`, { gpus, model: `Model ${gpus}`, ...(gpus === 4 && { schematic }) }));
+  const silent = new Set(["gpu-3"]);
+  const lab = await site(workers, { osAddress: (node) => (silent.has(node) ? undefined : lab.rack.osAddress(node)) });
+  await lab.init();
+  silent.clear();
+  await lab.init();
+  const { machines } = lab.config();
+  expect(machines.map(({ gpus, pool }) => `${pool} ${gpus}`)).toEqual(["gpu 2", "gpu 2", "gpu 4", "gpu 8"]);
+  expect(machines.map(({ talos }) => talos.schematic.id === schematic)).toEqual([false, false, true, false]);
+});
+
 test("a silent worker gets its pool when it answers", async () => {
   const lab = await site([box("gpu-1", { gpus: 1 }), box("w-1"), box("w-2"), box("w-3"), box("w-4")], {
     osAddress: (node) => (silent.has(node) ? undefined : lab.rack.osAddress(node)),
