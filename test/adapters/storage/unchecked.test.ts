@@ -55,3 +55,39 @@ test("an API that is down does not stop a wipe", async () => {
   const storage = createStorage({ kind: "auto", clock: systemClock, readObjects: () => Promise.reject(down) });
   expect(await storage.wipeWarning()).toBeUndefined();
 });
+
+/** A cluster with the Nodes a, b and c, whose storage agents run on `hosts`. */
+function clusterWithAgents(driver: string, selector: string) {
+  const state = { now: 0, hosts: ["a", "b"], labelsOfB: {} };
+  const readObjects = async (path: string) =>
+    ({
+      "/api/v1/persistentvolumes": [{ spec: { csi: { driver } } }],
+      "/api/v1/nodes": ["a", "b", "c"].map((name) => ({ metadata: { name, labels: name === "b" ? state.labelsOfB : {} } })),
+      [`/api/v1/pods?labelSelector=${selector}`]: state.hosts.map((nodeName) => ({ spec: { nodeName } })),
+    })[decodeURIComponent(path)];
+  const storage = createStorage({ kind: "auto", clock: { ...systemClock, mono: () => state.now }, readObjects });
+  return async (change = {}) => {
+    Object.assign(state, change);
+    return [...(await storage.nodes()).keys()];
+  };
+}
+
+test.each([
+  ["linstor.csi.linbit.com", "app.kubernetes.io/component=linstor-satellite"],
+  ["cstor.csi.openebs.io", "app=cstor-pool"],
+  ["jiva.csi.openebs.io", "openebs.io/component=jiva-replica"],
+  ["pxd.portworx.com", "name=portworx"],
+])("with %s, a Node stores no replicas if it has had no agent for an hour", async (driver, selector) => {
+  const holders = clusterWithAgents(driver, selector);
+  expect(await holders()).toEqual(["a", "b"]);
+  expect(await holders({ now: 600_000, hosts: ["a"] })).toEqual(["a", "b"]);
+  expect(await holders({ now: 3_600_000 })).toEqual(["a"]);
+});
+
+test("missing or unscheduled agents are no evidence, but an operator's label is", async () => {
+  const holders = clusterWithAgents("pxd.portworx.com", "name=portworx");
+  expect(await holders({ hosts: [] })).toEqual(["a", "b", "c"]);
+  expect(await holders({ hosts: ["a", undefined] })).toEqual(["a", "b", "c"]);
+  expect(await holders({ hosts: ["a", "b"], labelsOfB: { "lightsout.dev/no-replicas": "false" } })).toEqual(["a", "b"]);
+  expect(await holders({ labelsOfB: { "lightsout.dev/no-replicas": "true" } })).toEqual(["a"]);
+});
