@@ -50,6 +50,12 @@ function line({ at, machine, function: name, heldBackBy, notRecovery, would, the
   return `${at}  ${machine}  ${name}: ${would}${held}${end}`;
 }
 
+const lowEstimate =
+  "This is a low estimate: it counts only machines that were empty although the scheduler could use them, and leaves out " +
+  "scale.consolidate and scale.drain. With scaling, machines usually sleep longer, and more pods may wait for a boot.";
+const aboutWaits =
+  "These pods had no room on another awake machine. Until a drill has measured a boot, the waits assume the machine's bootTime.";
+
 function sleepLines({ machines, saved, waits }: SleepShadow): Line[] {
   const slept = machines
     .toSorted((a, b) => b.asleepMs - a.asleepMs)
@@ -59,10 +65,11 @@ function sleepLines({ machines, saved, waits }: SleepShadow): Line[] {
   return [
     "",
     paint("bold", saved ? `Sleep would have saved ${savingText(saved)}` : unknown),
+    lowEstimate,
     ...firstOf(slept, 19, "--json", (some) => table(["MACHINE", "SLEEPS", "ASLEEP", "SAVED"], some)),
     "",
     ...(waits.length === 0
       ? ["No pod would have waited"]
-      : firstOf(waited, 19, "--json", (some) => table(["POD", "WOULD HAVE WAITED", "FOR", "AT"], some))),
+      : [...firstOf(waited, 19, "--json", (some) => table(["POD", "WOULD HAVE WAITED", "FOR", "AT"], some)), aboutWaits]),
   ];
 }

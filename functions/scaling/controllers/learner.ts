@@ -1,9 +1,10 @@
 import type { Template } from "#adapters/scheduling/port.ts";
-import { type Clock, createAges, dayMs, forEachConcurrently } from "#events";
+import { type Clock, createAges, forEachConcurrently } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { type Fleet, isSwitchedOn, type Member } from "../../shared/fleet/fleet.ts";
 import { type Learned, type ScaleRecords, steadyMs, withTemplate } from "../../shared/records/scaling.ts";
 import type { IdleVerdict } from "../planner/down.ts";
+import { createWaitFinder, sleepPeriodsOf } from "../planner/would-sleep.ts";
 
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */
 const toleranceMs = 10_000;
@@ -14,6 +15,7 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
   const remembered = new WeakSet<Template>();
   /** The run ids of the sleeps whose saved labels and taints were restored, because the machine started although it is meant to be off. */
   const restored = new Set<string>();
+  const findWaiting = createWaitFinder(ports);
 
   const noteFoundOn = async (member: Member) => {
     const { learned, name, power, run, state } = member;
@@ -39,9 +41,9 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
     remembered.add(node.template);
   };
 
-  const noteVerdict = async (member: Member, verdict: IdleVerdict | undefined, now: number) => {
+  const noteVerdict = async (member: Member, verdict: IdleVerdict | undefined, waiting: ReadonlySet<string>, now: number) => {
     const { sleepsAt, stays, wouldSleep } = member.learned;
-    const next = shown(member, verdict, now);
+    const next = shown(member, verdict, waiting, now);
     if (next.stays !== stays || next.sleepsAt !== sleepsAt || next.wouldSleep !== wouldSleep) await records.learn(member.name, () => next);
   };
 
@@ -51,22 +53,23 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
     // as a reboot request. Nor does it count while the machine is meant to sleep: if the machine has started by itself, its new Node lacks
     // the labels that a wake restores.
     const steadyFor = templates(members.map(({ learned, node, run }) => (run || learned.sleep ? undefined : node?.template)));
+    const waiting = findWaiting(fleet);
     await forEachConcurrently(members, 16, async (member) => {
       await noteFoundOn(member);
       await restoreIfStarted(member);
       await noteTemplate(member, steadyFor(member.node?.template), fleet.now);
-      await noteVerdict(member, verdicts.get(member.name), fleet.now);
+      await noteVerdict(member, verdicts.get(member.name), waiting, fleet.now);
     });
   };
 }
 
-/** `lightsout shadow` shows two weeks by default. A machine sleeps about six times a day at most. */
-const shadowMs = 30 * dayMs;
-const maxShadows = 300;
-const maxPods = 10;
-
 /** The fields of a verdict that operators see. A field that has not changed keeps its previous value, so that `!==` detects a change. */
-function shown(member: Member, verdict: IdleVerdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
+function shown(
+  member: Member,
+  verdict: IdleVerdict | undefined,
+  waiting: ReadonlySet<string>,
+  now: number,
+): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
   const { learned } = member;
   const inMs = verdict && "inMs" in verdict ? verdict.inMs : undefined;
   const isKnown =
@@ -74,23 +77,6 @@ function shown(member: Member, verdict: IdleVerdict | undefined, now: number): P
   return {
     stays: verdict && "stays" in verdict ? verdict.stays : undefined,
     sleepsAt: isKnown ? learned.sleepsAt : inMs === undefined ? undefined : Math.round(now + inMs),
-    wouldSleep: shadowOf(member, inMs, now),
+    wouldSleep: sleepPeriodsOf(member, inMs, waiting, now),
   };
-}
-
-/** The periods in which a machine with trust `observe` would have slept, each with the pods that would have had to wait for its boot. */
-function shadowOf({ bootMs, learned: { wouldSleep }, node, observed, watts }: Member, inMs: number | undefined, now: number) {
-  const spans = wouldSleep ?? [];
-  const last = spans.at(-1);
-  const isOpen = last !== undefined && last.to === undefined;
-  if (observed && inMs === 0 && !isOpen) {
-    return [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-maxShadows);
-  }
-  if (!last || (isOpen && observed && inMs !== undefined)) return wouldSleep;
-  const { to = now, waits = [] } = last;
-  const waitMs = Math.round(to + bootMs - now);
-  const arrived = (waitMs > 0 && node ? node.pods : [])
-    .flatMap(({ name }) => (waits.some(({ pod }) => pod === name) ? [] : { pod: name, waitMs }))
-    .slice(0, maxPods - waits.length);
-  return isOpen || arrived.length > 0 ? spans.with(-1, { ...last, to, waits: [...waits, ...arrived] }) : wouldSleep;
 }
