@@ -95,10 +95,12 @@ export const commands = {
   "cold-start": { takes: "[reason]", does: "Start the machines after a power failure" },
   recover: { takes: "<machine> [now]", does: "Plan a recovery, then start it" },
   attest: { takes: "<machine> off [reason]", does: "Confirm that it is unplugged" },
+  capacity: { takes: "[pool]", does: "Show GPU use and sleeping machines" },
+  scale: { takes: "<pool> <+1 or total> [2h]", does: "Request awake machines" },
 } as const;
 
 /** Menus are limited, so these come last. Otherwise they could displace a command that a site already uses. */
-const lastInMenus: readonly string[] = ["recover", "attest"];
+const lastInMenus: readonly string[] = ["recover", "attest", "capacity", "scale"];
 
 /** Built-in commands that are newer than sites' own commands. A site's command with such a name replaces the built-in one. */
 export const replaceableCommands: readonly string[] = ["cold-start", ...lastInMenus];

@@ -14,6 +14,8 @@ const everyday: Readonly<Record<string, string>> = {
   machines: "list the machines",
   why: "explain what happened to a machine",
   power: "power machines on or off, or power-cycle them",
+  capacity: "show GPU use, and which machines are asleep or awake and why",
+  wake: "wake sleeping machines (see also: sleep, scale)",
   upgrade: "upgrade Talos",
   functions: "list, create, pause or resume functions",
   hold: "keep Lightsout from acting on some machines (undo: release)",
@@ -30,14 +32,12 @@ export function setProgramHelp(program: Command, { all }: { readonly all: boolea
   program.helpInformation = (): string =>
     [
       `Usage: ${program.name()} ${program.usage()}`,
-      "",
       program.description(),
       "",
       "Everyday commands:",
       ...Object.entries(everyday).map(([name, summary]) => `  ${name.padEnd(10)}${summary}`),
       "",
-      "Help for one command: lightsout <command> --help",
-      "All commands, global options and exit codes: lightsout help --all",
+      "One command: lightsout <command> --help. All commands: lightsout help --all",
     ].join("\n");
 }
 

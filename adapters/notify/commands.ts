@@ -17,11 +17,12 @@ import {
   wakeRequested,
 } from "#events";
 import { formatIsoTimes } from "#plain";
-import { builtinCommands, commands } from "../chat/port.ts";
+import { builtinCommands, commands, menuItems } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
 import { attest, recover } from "./recovery-commands.ts";
 import { repeatedText, replyToOrder } from "./replies.ts";
+import { capacity, scale, whyPod } from "./scaling-commands.ts";
 import { stateOf, statesOf } from "./wording.ts";
 
 type Name = keyof typeof commands;
@@ -39,8 +40,9 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
     .split(/\s+/);
   if (first.toLowerCase() === "help" && words[0]?.toLowerCase() === "problem") return explainProblem(words[1] ?? "");
   const own = commandEvents(context);
+  const ownCommands = own.map(({ command }) => command);
   const all = [
-    ...builtinCommands(own.map(({ command }) => command)).map((name) => ({
+    ...builtinCommands(ownCommands).map((name) => ({
       name,
       ...commands[name],
       words: name === "attest" ? withoutReasonFlag(words) : words,
@@ -58,7 +60,10 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
     return [
       "Nothing was done. Use the buttons of the request. If it has no Approve button, open the dashboard or run this command in a terminal.",
     ];
-  if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`), `${helpUsage}: Explain a problem`];
+  if (!command) {
+    const usages = menuItems(ownCommands, all.length).map((one) => `${usageOf(one)}: ${one.does}`);
+    return ["Available commands:", ...usages, `${helpUsage}: Explain a problem`];
+  }
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
   const reply = command.words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run(command.words);
   return reply ?? [`Nothing was done. Usage: ${usageOf(command)}`];
@@ -102,6 +107,8 @@ const handlers: Readonly<Record<Name, Handler>> = {
     return machines.length === 0 ? [`No machine is ${pool === undefined ? "configured" : `in the pool ${pool}`}.`] : statesOf(machines);
   },
   async why([machine, ...more], _, { operator, policy }) {
+    const [pod] = more;
+    if (machine === "pod" && pod !== undefined && more.length === 1) return whyPod(pod, operator);
     if (machine === undefined || more.length > 0) return undefined;
     const { answer, attention } = await operator.why(machine);
     return [formatIsoTimes(answer, policy.localTime), ...attention.map(({ what }) => what).filter((what) => !answer.includes(what))];
@@ -147,6 +154,8 @@ const handlers: Readonly<Record<Name, Handler>> = {
   "cold-start": (words, send, context) => coldStart(words.join(" ") || "from chat", send, context),
   recover,
   attest,
+  capacity,
+  scale,
 };
 
 /** Requests a cold start. Its approval request follows as a message. */

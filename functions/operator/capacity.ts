@@ -1,5 +1,15 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
-import { dayMs, type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
+import {
+  bucketCopy,
+  dayMs,
+  type EventStore,
+  gpusRecord,
+  LightsoutError,
+  listed,
+  personText,
+  type RuntimeContext,
+  shellWord,
+} from "#events";
 import { readyAt } from "../scaling/planner/arrival.ts";
 import { timedText, timedWakes } from "../scaling/planner/timed-wakes.ts";
 import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/planner/up.ts";
@@ -9,6 +19,7 @@ import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, whyNotWoken
 import { upsSeen } from "../shared/fleet/supplies.ts";
 import { airingCause, type Demand, minimumCause, savingOf } from "../shared/records/scaling.ts";
 import { peakWatts } from "../shared/rules/watts.ts";
+import { gpusByModel, gpusOfMember } from "./capacity-gpus.ts";
 
 const unread = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps. Next: lightsout doctor";
 const iso = (at: number) => new Date(at).toISOString();
@@ -51,6 +62,15 @@ export async function viewCapacity(
   };
   const on = all.filter(countsAsOn);
   const timed = Map.groupBy(timedWakes(fleet.demands, now), ({ machine }) => machine);
+  const seen = await bucketCopy(picture, "seen");
+  const machines = members.map(
+    (one): CapacityRow => ({
+      ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
+      gpus: gpusOfMember(one, gpusRecord.in(seen, one.name)),
+      wakesAt: timeOf(timed.get(one.name)?.find(({ from }) => from > now)?.from),
+      ...(load || one.state !== "away" ? stateOf(one, now, nextOfSleeper) : { state: "unknown" }),
+    }),
+  );
   return {
     now: iso(now),
     halted: load || members.length === 0 ? undefined : unread,
@@ -59,11 +79,8 @@ export async function viewCapacity(
       awake: load && members.filter(isAwake).length,
       asleep: members.filter(({ state }) => state === "asleep").length,
     })),
-    machines: members.map((one) => ({
-      ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
-      wakesAt: timeOf(timed.get(one.name)?.find(({ from }) => from > now)?.from),
-      ...(load || one.state !== "away" ? stateOf(one, now, nextOfSleeper) : { state: "unknown" }),
-    })),
+    machines,
+    gpus: gpusByModel(machines, { isClusterRead: load !== undefined }),
     causes: causesOf(fleet, (only ?? rack) === undefined ? undefined : pools.map(({ name }) => name)),
     watts: {
       ...{ limit: rack === undefined ? limit : undefined, perRack, now: sum(all.map(drawOf)) },
@@ -115,7 +132,7 @@ function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) =>
   }
   const { lately, sleepsAt, stays } = learned;
   const awake = { state, since: timeOf(lately?.at(-1)?.at), why: wokenFor(lately?.at(-1)?.causes) };
-  if (sleepsAt === undefined) return { ...awake, next: stays && `stays: ${stays}` };
+  if (sleepsAt === undefined) return { ...awake, stays, next: stays && `stays: ${stays}` };
   return observed ? { ...awake, next: "would sleep, but trust is observe" } : { ...awake, sleepsAt: iso(sleepsAt) };
 }
 

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { gpuModelText, poolText } from "#adapters/operator/capacity-text.ts";
 import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#plain";
 import { segment } from "../client.ts";
@@ -11,13 +12,13 @@ import { showList } from "../watch.ts";
 type Options = GroupOptions & { readonly all?: boolean; readonly watch?: boolean };
 
 /** More machines than this are grouped, and longer tables are cut. */
-const maxRows = 30;
+const maxRows = 40;
 
 /** `capacity`: shows which machines sleep, why, and what happens next. */
 export function capacityCommand(program: Command, shell: Shell): void {
   program
     .command("capacity")
-    .description("show which machines are asleep, why, and what happens next; includes power draw, savings and batteries")
+    .description("show which machines are asleep, why, and what happens next; includes GPU use, power draw, savings and batteries")
     .option("--pool <pool>", "only this pool")
     .option("--rack <rack>", "only the machines in this rack, with their power draw and pools")
     .option("--all", `print a line for each machine and cause, even if there are more than ${maxRows}`)
@@ -28,7 +29,7 @@ export function capacityCommand(program: Command, shell: Shell): void {
         const query = Object.entries(group).map(([name, value]) => `${name}=${segment(String(value))}`);
         const read = () => shell.client.get<CapacityView>(`/v1/capacity?${query.join("&")}`);
         const most = all ? Number.POSITIVE_INFINITY : maxRows;
-        const ignored = ["now", "readyAt", "watts", "saved", "charge", "runtimeMs"];
+        const ignored = ["now", "readyAt", "watts", "gpus", "saved", "charge", "runtimeMs"];
         return showList(shell, watch, { read, ignored, lines: (view) => linesOf(view, most, group) });
       }),
     );
@@ -44,7 +45,8 @@ export const savingText = ({ kWh, money }: Saving): string =>
     money !== undefined && `worth ${money.toFixed(2)}`,
   ]);
 
-function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: CapacityView, most: number, { rack }: GroupOptions): Line[] {
+function linesOf(view: CapacityView, most: number, { rack }: GroupOptions): Line[] {
+  const { causes, gpus = [], halted, machines, now, pools, saved, ups, watts } = view;
   const section = (heads: readonly string[], rows: readonly (string | undefined)[][]) =>
     rows.length === 0 ? [] : ["", ...firstOf(rows, most, "--all", (some) => table(heads, some))];
   const drawn = joined([
@@ -64,16 +66,12 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
           `No pool${rack === undefined ? "" : ` in rack ${rack}`} has scaling enabled. To let idle machines sleep, set scale.min for a pool in lightsout.yaml`,
         ]
       : []),
-    ...pools.map(({ asleep, awake = "?", by, minimum, name, size }) =>
-      paint(
-        "bold",
-        joined([`Pool ${name}: ${awake} of ${size} awake, ${asleep} asleep, minimum ${minimum}`, by !== "lightsout" && `scaled by ${by}`]),
-      ),
-    ),
+    ...pools.map((pool) => paint("bold", poolText(pool))),
+    ...gpus.map(gpuModelText),
     ...section(
-      ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT"],
+      ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT", "GPUS USED", "MODEL"],
       (machines.length > most ? grouped(machines) : machines).map(
-        ({ airsAt, name, next, pool, readyAt, since, sleepsAt, state, wakesAt, watts, why }) => [
+        ({ airsAt, gpus, name, next, pool, readyAt, since, sleepsAt, state, wakesAt, watts, why }) => [
           ...[name, pools.length === 1 ? undefined : pool, state, since && between(since, now), wattsText(watts), why],
           joined(
             [
@@ -85,6 +83,8 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
             ],
             "; ",
           ),
+          gpus && `${gpus.used ?? "?"} of ${gpus.total}`,
+          gpus?.model,
         ],
       ),
     ),
@@ -102,10 +102,10 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
   ];
 }
 
-/** One row for the machines of a pool with the same state and next step. The largest groups come first. */
+/** One row for the machines of a pool with the same state, GPU model and next step. The largest groups come first. */
 function grouped(machines: readonly CapacityRow[]): CapacityRow[] {
   const nextOf = ({ name, next, sleepsAt }: CapacityRow) => (sleepsAt ? "idle, so they will sleep" : next?.replaceAll(name, "<machine>"));
-  const groups = [...Map.groupBy(machines, (one) => `${one.pool} ${one.state} ${nextOf(one)}`).values()];
+  const groups = [...Map.groupBy(machines, (one) => `${one.pool} ${one.state} ${one.gpus?.model} ${nextOf(one)}`).values()];
   return groups
     .toSorted((a, b) => b.length - a.length)
     .flatMap(([first, ...rest]) => {
@@ -117,8 +117,14 @@ function grouped(machines: readonly CapacityRow[]): CapacityRow[] {
         state,
         why: rest.every((one) => one.why === why) ? why : undefined,
         next: nextOf(first),
+        gpus: rest.map(({ gpus }) => gpus).reduce(addGpus, first.gpus),
       };
     });
+}
+
+function addGpus(a: CapacityRow["gpus"], b: CapacityRow["gpus"]): CapacityRow["gpus"] {
+  if (!a || !b) return a ?? b;
+  return { model: a.model, total: a.total + b.total, used: a.used === undefined || b.used === undefined ? undefined : a.used + b.used };
 }
 
 function upsLine({ charge, name, on, runtimeMs, watts, why }: UpsRow): string {

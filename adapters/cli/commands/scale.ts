@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { readMachineCount } from "#adapters/operator/capacity-text.ts";
 import type { BuiltinType } from "#events";
 import { shellWord } from "#plain";
 import { type Exit, Failure } from "../failure.ts";
@@ -54,8 +55,8 @@ async function wake(shell: Shell, names: readonly string[], { at: time, cancel, 
 }
 
 function readCount(count: string, pool: string): { add: number } | { to: number } {
-  if (/^\+[1-9]\d*$/.test(count)) return { add: Number(count) };
-  if (/^\d+$/.test(count)) return { to: Number(count) };
+  const read = readMachineCount(count);
+  if (read) return read;
   if (!/^-\d+$/.test(count))
     throw new Failure("usage", `"${count}" is not a number of machines`, { hint: "Use a value such as +2, 3 or 0" });
   throw new Failure("usage", "A request only keeps machines awake; idle machines sleep automatically", {

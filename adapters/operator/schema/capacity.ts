@@ -14,6 +14,12 @@ const saving = named(
 );
 const saved = saving.optional();
 
+const gpuUse = {
+  model: text,
+  total: z.number().describe("as offered to pods, so a shared or partitioned GPU counts as several"),
+  used: number.describe("how many are allocated to pods"),
+};
+
 export const capacityView = named(
   "Capacity",
   z
@@ -35,12 +41,17 @@ export const capacityView = named(
         since: time,
         why: text,
         next: text.describe("what the machine is waiting for, or why it stays in this state"),
+        stays: text.describe("why a machine in service stays awake"),
         readyAt: time.describe("when a waking machine is expected to be in service, based on its boot time"),
         sleepsAt: time,
         wakesAt: time.describe("when the machine is powered on for its next timed wake"),
         airsAt: time.describe("when the machine is woken to renew its certificates"),
         watts: number,
+        gpus: z.strictObject(gpuUse).optional(),
       }).describe("the machines of scaling pools, and all other sleeping machines"),
+      gpus: rows({ ...gpuUse, asleep: z.number() })
+        .optional()
+        .describe("the GPUs of `machines`, by model"),
       causes: rows({
         cause: z.string(),
         since: timestamp,
@@ -101,10 +112,10 @@ export const sleepShadow = named(
       saved,
       machines: rows({ machine: z.string(), sleeps: z.int(), asleepMs: z.number(), saved }),
       waits: rows({ pod: z.string(), machine: z.string(), at: timestamp, waitMs: z.number() }).describe(
-        "pods that would have waited for a boot, oldest first",
+        "pods that would have waited for a boot because no awake machine had room, oldest first",
       ),
     })
-    .describe("what sleep would have saved for machines in observe mode"),
+    .describe("a low estimate of what sleep would have saved for machines in observe mode"),
 );
 
 export type Saving = Infer<typeof saving>;

@@ -32,12 +32,15 @@ const ranks: readonly CapacityRow["state"][] = ["waking", "leaving", "returning"
 const rankOf = ({ next, sleepsAt, state, wakesAt }: CapacityRow) =>
   ranks.indexOf(sleepsAt || wakesAt || next === "next to wake" ? "returning" : state);
 
-/** Limits the capacity view to the machines that change soonest, so that the board's size does not grow with the fleet. */
-export const capacityForBoard = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
-  ...rest,
-  causes: causes.slice(0, maxRows),
-  machines: machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? "")).slice(0, maxRows),
-});
+/**
+ * Limits the capacity view to the machines that change soonest, so that the board's size does not grow with the fleet. Sleeping machines
+ * have their own limit, so that they do not hide the awake ones.
+ */
+export function capacityForBoard({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] {
+  const sorted = machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? ""));
+  const lists = [...Map.groupBy(sorted, ({ state }) => state === "asleep").values()];
+  return { ...rest, causes: causes.slice(0, maxRows), machines: lists.flatMap((list) => list.slice(0, maxRows)) };
+}
 
 /** The first workloads that have pending pods. */
 export const pendingWork = (load: Load | undefined): PendingWork[] =>

@@ -21,7 +21,9 @@ test.each(["--help", "-h", "help"])("%s fits a screen of 80 by 24, and leads to 
 test("--help shows the commands of the README and of the first guides", async () => {
   const { run } = await createRig();
   const shown = commandsIn((await run("--help")).out);
-  expect(shown).toEqual(expect.arrayContaining(["test-bmc", "functions", "init", "serve", "trust", "drill", "approve"]));
+  expect(shown).toEqual(
+    expect.arrayContaining(["test-bmc", "functions", "init", "serve", "trust", "drill", "approve", "capacity", "wake"]),
+  );
 });
 
 test("help --all, completion and suggestions know every command", async () => {

@@ -49,6 +49,19 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   expect(await cli("capacity --pool gpu")).toContain("Pools with scaling enabled: workers");
 });
 
+test("capacity shows each machine's GPU model and use, also while it sleeps or wakes, and why it is awake", async () => {
+  const { cli, pend, site } = await start({ machines: [...mixed, { name: "plain" }] });
+  await pend(3);
+  expect(await cli("capacity")).toMatch(/gpu-4 +waking .* of 4 +NVIDIA L40S/);
+  await site.clock.sleep(3 * minutes);
+  site.world.machine("gpu-4").node.labels["nvidia.com/gpu.product"] = "Tesla-T4";
+  await site.clock.sleep(minutes);
+  const shown = await cli("capacity");
+  expect(shown).toContain("Tesla-T4: 3 of 4 GPUs in use, 0 asleep\nNVIDIA L40S: 0 of 3 GPUs in use, 3 asleep");
+  expect(shown).toMatch(/gpu-2 +asleep .* 0 of 2 +NVIDIA L40S\ngpu-4 +serving .*it runs default\/train-0.* 3 of 4 +Tesla-T4/);
+  expect(JSON.parse(await cli("capacity --json")).machines.at(-1)).not.toHaveProperty("gpus");
+});
+
 test("why pod says why the sleeping machines are not woken", async () => {
   const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
   expect(await pend(8)).toMatch(/does not fit on any machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
@@ -110,14 +123,15 @@ test("shadow says what sleep would have saved, and a machine may be called pod",
   const { machines, saved } = JSON.parse(await cli("shadow --json")).sleep;
   expect(saved.kWh).toBeCloseTo((0.174 * machines[0].asleepMs) / (60 * minutes));
   expect(saved.money).toBeCloseTo(saved.kWh * 10, 1);
-  expect(await cli("shadow")).toMatch(/would have saved 0\.\d+ kWh, worth.*default\/train-0/s);
+  expect(await cli("shadow")).toMatch(/would have saved 0\.\d+ kWh, worth.*low estimate.*default\/train-0.*bootTime/s);
   expect(await cli("why pod")).toContain("Its trust is observe");
 });
 
 test("capacity groups 1,200 machines, and --watch prints only changes of state", async () => {
   const real = createFakeOperator();
   const empty = await real.capacity();
-  const machines = alike(1200).map(({ name }, at): CapacityRow => ({ name, pool: "gpu", state: at < 200 ? "serving" : "asleep" }));
+  const gpus = { model: "T4", total: 2, used: 0 };
+  const machines = alike(1200).map(({ name }, at): CapacityRow => ({ name, gpus, pool: "gpu", state: at < 200 ? "serving" : "asleep" }));
   const supplies = ["mains", "mains", "battery"] as ("mains" | "battery")[];
   real.capacity = async () => {
     const on = supplies.shift();
@@ -125,7 +139,7 @@ test("capacity groups 1,200 machines, and --watch prints only changes of state",
     return { ...empty, machines, ups: [{ name: "eaton", on, charge: 90 + supplies.length }] };
   };
   const { out } = await (await createRig({ real })).run("capacity", "--watch");
-  expect(out).toMatch(/gpu-201 and 999 more +gpu +asleep/);
+  expect(out).toMatch(/gpu-201 and 999 more +gpu +asleep +0 of 2000 +T4/);
   expect(out.match(/UPS.*/g)).toEqual(["UPS eaton: on mains, 92 % charged", "UPS eaton: on battery, 90 % charged"]);
 });
 

@@ -90,7 +90,7 @@ test("a site keeps its own commands named recover and attest", async () => {
   for (const name of names) expect(await phones.write("kim", name)).toBe(`our ${name}`);
 });
 
-test("recover and attest displace no command from a full menu", () => {
+test("the newer built-in commands displace no command from a full menu", () => {
   const own = Array.from({ length: 15 }, (_, index) => ({ name: `own-${index}`, takes: "", does: "Ours" }));
   expect(menuItems(own, 25).slice(-15)).toEqual(own);
 });

@@ -17,16 +17,18 @@ export interface Line {
   readonly what: View;
   readonly to?: string | undefined;
   readonly below?: View;
+  /** A column between the text and `more`. */
+  readonly beside?: View;
   readonly more?: string | undefined;
   readonly action?: View;
 }
 
-function line({ action, at, below, is, key, more, subject, to, what }: Line): View {
+function line({ action, at, below, beside, is, key, more, subject, to, what }: Line): View {
   const text = html`<b>${subject}</b> ${what}`;
   return html`<li key=${key}>
     ${at !== undefined && html`<time>${when(at)}</time>`}${mark(is)}
     <div class="what">${to ? html`<a href=${to} data-row>${text}</a>` : text}${below && html`<div class="small quiet">${below}</div>`}</div>
-    <span class="more small faint">${more}</span><span class="undo">${action}</span>
+    ${beside}<span class="more small faint">${more}</span><span class="undo">${action}</span>
   </li>`;
 }
 

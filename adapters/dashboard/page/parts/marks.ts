@@ -78,12 +78,14 @@ export const gpuText = ({ missing, of, used }: NonNullable<Tile["gpus"]>): strin
   joined([used === undefined ? count(of, "GPU") : `${used} of ${count(of, "GPU")} in use`, missing && `${missing} missing`]);
 
 /** A box for each GPU of a machine. */
-export function gpus({ gpus: found, lamps: [, powered] }: Tile): View {
-  if (!found) return undefined;
+export const gpus = ({ gpus: found, lamps: [, powered] }: Tile): View => found && gpuBoxes(found, powered === "off");
+
+/** A box for each GPU, filled if the GPU is in use. */
+export function gpuBoxes(found: NonNullable<Tile["gpus"]>, isOff: boolean): View {
   const { missing, of, used } = found;
   const stateOf = (at: number) => {
     if (at >= of - missing) return "fault";
-    if (used === undefined) return powered === "off" ? "off" : "unknown";
+    if (used === undefined) return isOff ? "off" : "unknown";
     return at < used ? "used" : "free";
   };
   // A GPU that is shared in time counts as many.

@@ -6,7 +6,7 @@ import { refreshCount, tiles } from "../live.ts";
 import { cancelWake, type Order, orders, poolOrders, retry } from "../orders.ts";
 import { type Axis, axisOver, curve, lane, tickLabels, timesOf } from "../parts/charts.ts";
 import { type Line, lines } from "../parts/lines.ts";
-import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
+import { gpuBoxes, gpuText, html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { toMachine } from "../route.ts";
 import { age, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
@@ -15,7 +15,7 @@ import { power } from "./now.ts";
 /** Pending pods, which machines wake and why, which sleep next, and what that saves. */
 export function Capacity({ board }: { board: Board }): View {
   const { capacity, history, pending } = board;
-  const { causes, machines, pools, ups } = capacity;
+  const { causes, gpus = [], pools, ups } = capacity;
   const [chosen, choose] = useState<string>();
   const work = pending.find(({ workload }) => workload === chosen) ?? pending[0];
   const waiting = pending.map((one): Line => {
@@ -23,21 +23,16 @@ export function Capacity({ board }: { board: Board }): View {
     return { ...pendingLine(one, causes), action };
   });
   const others = causes.filter(({ cause, state }) => state === "stopped" || !pending.some(({ workload }) => workload === cause));
-  const size = pools.reduce((sum, pool) => sum + pool.size, 0);
-  const sleepers = lines(
-    "Sleep and wake status",
-    machines.map(machineLine),
-    size > machines.length && `${machines.length} of ${figure(size)}`,
-  );
   return html`${sentence(board)}
     <div class="cols">
       <div>
         ${lines("Pods waiting for a machine", waiting)}
         ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([refreshCount.value, causes]) })}
         ${lines("Wake requests", others.map(causeLine))}
-        ${sleepers}
+        ${machineLists(capacity)}
       </div>
       <div>
+        ${lines("GPUs", gpus.map(modelLine))}
         ${power(board)}${savings(history.saved)}
         ${history.awake.length > 0 && awakeChart(board)}
         ${lines("Pools", pools.map(poolLine))}${lines("Batteries", ups.map(upsLine))}
@@ -114,7 +109,7 @@ const causeLine = ({ at, cause, detail, machine, since, state, until }: CauseRow
 });
 
 const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
-  serving: ["ready", "is in service", orders.sleep],
+  serving: ["ready", "is awake", orders.sleep],
   waking: ["work", "is waking"],
   returning: ["work", "is coming back"],
   leaving: ["work", "is going to sleep"],
@@ -123,19 +118,52 @@ const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, 
   unknown: ["unknown", "is in an unknown state"],
 };
 
-function machineLine({ name, next, readyAt, since, sleepsAt, state, wakesAt, watts: drawn, why }: CapacityRow): Line {
+function machineLists({ machines, pools }: Board["capacity"]): View {
+  const size = pools.reduce((sum, pool) => sum + pool.size, 0);
+  const sleeping = pools.reduce((sum, pool) => sum + pool.asleep, 0);
+  const asleep = machines.filter(({ state }) => state === "asleep");
+  const others = machines.filter(({ state }) => state !== "asleep");
+  const list = (title: string, rows: readonly CapacityRow[], total: number): View =>
+    lines(title, rows.map(machineLine), total > rows.length ? `${rows.length} of ${figure(total)}` : count(rows.length, "machine"));
+  const title = others.some(({ state }) => state === "away" || state === "unknown") ? "Awake or unavailable" : "Awake";
+  return [list(title, others, size - sleeping), list("Asleep", asleep, sleeping)];
+}
+
+function machineLine(row: CapacityRow): Line {
+  const { name, next, readyAt, since, sleepsAt, state, stays, wakesAt, watts: drawn, why } = row;
   const [is, does, usual] = stateViews[state];
   const order = sleepsAt ? orders.keep : usual;
+  const reasons = state === "serving" ? [stays ?? next, why && `woken ${why}`] : [why, next, bootOf(name)];
   return {
     ...{ key: name, is, subject: name, to: toMachine(name) },
     what: sleepsAt
       ? `goes to sleep at ${when(Date.parse(sleepsAt))} if it stays idle`
       : joined([does, since && `since ${when(Date.parse(since))}`], " "),
-    below: joined([why, next, readyAt && readyText(readyAt), wakesAt && `timed wake at ${when(Date.parse(wakesAt))}`], "; "),
-    more: joined([bootOf(name), watts(drawn)]),
+    below: joined([...reasons, readyAt && readyText(readyAt), wakesAt && `timed wake at ${when(Date.parse(wakesAt))}`], "; "),
+    beside: gpuUse(row),
+    more: watts(drawn),
     action: order && orderButton(order, [name]),
   };
 }
+
+function gpuUse({ gpus, state }: CapacityRow): View {
+  if (!gpus) return undefined;
+  const isOff = state === "asleep";
+  const counts = { of: gpus.total, missing: 0, used: isOff ? undefined : gpus.used };
+  return html`<div class="gpu-use small">
+    <div>${gpus.model ?? unknownModel}</div>
+    <div class="row quiet">${gpuBoxes(counts, isOff)}<span aria-hidden="true">${gpuText(counts)}</span></div>
+  </div>`;
+}
+
+const unknownModel = "Unknown model";
+
+const modelLine = ({ asleep, model = unknownModel, total, used }: NonNullable<Board["capacity"]["gpus"]>[number]): Line => ({
+  key: model,
+  is: asleep === total ? "asleep" : "ready",
+  subject: model,
+  what: `${used === undefined ? "?" : figure(used)} of ${figure(total)} in use, ${figure(asleep)} asleep`,
+});
 
 const poolLine = ({ asleep, awake, by, minimum, name, size }: Board["capacity"]["pools"][number]): Line => ({
   ...{ key: name, is: "machines", subject: name, to: path`#/machines?q=pool:${name}` },
@@ -160,7 +188,7 @@ function awakeChart({ capacity: { halted, machines, pools }, history }: Board): 
   const awake = halted ? undefined : pools.reduce((sum, pool) => sum + (pool.awake ?? 0), 0);
   const few = machines.length > 12 ? [] : machines.map(({ name }) => name).toSorted();
   const body = html`<div class="chart small faint">
-    <span>Machines</span>${curve(history.awake, awake, axis, figure)}
+    ${few.length === 0 && html`<span>Machines</span>${curve(history.awake, awake, axis, figure)}`}
     ${few.map((name) => h(PoweredLane, { name, axis, key: name }))}
     <span />${tickLabels(axis)}
   </div>`;
