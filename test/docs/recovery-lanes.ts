@@ -1,12 +1,12 @@
-import { closet } from "#config/commands/demo/closet.ts";
 import { addPods, healthy, recoverOne } from "#config/commands/demo/demo.ts";
 import { type LabOptions, startLab } from "#config/commands/demo/lab.ts";
+import { defaultRack } from "#config/commands/demo/spare.ts";
 import type { RuntimeLog } from "#events";
 import type { SimPod } from "#test/lab/kube-objects.ts";
 import type { Lane, Milestone } from "./timeline.ts";
 
-/** The rack and settings of `lightsout demo`. */
-const demoLab = { machines: closet, withStorage: true, drilled: true } satisfies Partial<LabOptions>;
+/** The rack and settings of `lightsout demo`, without the scaling that follows its recovery. */
+const demoLab = { machines: defaultRack.machines, withStorage: true, drilled: true } satisfies Partial<LabOptions>;
 
 /** Slower than the demo, because the lab's speed also multiplies every delay of the host that runs it. */
 const recordingSpeed = 5;

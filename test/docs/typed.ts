@@ -11,7 +11,7 @@ import { comparison, type Shown, transcript, words } from "./transcript.ts";
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 /** A command that only reads is repeated until its output matches the page. */
-const looks = /^lightsout (machines|runs|show|why|questions|shadow)\b| --plan$/;
+const looks = /^lightsout (capacity|machines|runs|show|why|questions|shadow)\b| --plan$/;
 /** This limit only ends a test that would wait for ever. */
 const patienceMs = 150_000;
 

@@ -40,7 +40,7 @@ function openShell() {
 test.skipIf(!server || !cli)("the commands that demo --nats prints work as typed", { timeout: 600_000 }, async () => {
   const { start, type } = openShell();
   const demo = start(`${lightsout} demo --nats`);
-  await patiently(() => expect(demo.said).toMatch(/in\.upgrade-requested.*\n/));
+  await patiently(() => expect(demo.said).toMatch(/in\.scale-up-requested.*\n/));
   const [subscribe, ...requests] = demo.said.match(/(?<=^ {2})nats .*/gm);
   expect(read("README.md")).toContain(requests[1].replace(/-s \S+/, "-s <url>").replace(/Bearer \w+/, "Bearer <token>"));
   const subscriber = start(subscribe);
@@ -58,7 +58,10 @@ test.skipIf(!server || !cli)("the commands that demo --nats prints work as typed
     { function: "node-lost", machine: "gpu-01", status: "ok" },
     { function: "power-cycle", machine: "worker-01", status: "ok" },
     { function: "upgrade", machine: "gpu-02", status: "ok" },
+    { function: "scale-up", status: "ok" },
   ]);
+
+  await patiently(() => expect(demo.said).toContain("gpu-03 wake: finished ok"));
 
   expect(await type(requests[1].replace(/ -H .*/, ""))).toContain('"accepted":false');
   const [, url] = /serves at (\S+)/.exec(demo.said);

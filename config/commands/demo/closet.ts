@@ -4,7 +4,7 @@ import { type Lab, labSpeed } from "./lab.ts";
 import { approve, followAndApprove, followed, person } from "./ordered.ts";
 import { hasBooted, until } from "./scale.ts";
 
-/** Every kind of box: the rack of `lightsout demo`. */
+/** A rack with every power method, which most stories use. */
 export const closet: readonly RackMachine[] = [
   { name: "cp-01", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },
   { name: "cp-02", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },

@@ -10,6 +10,7 @@ import { LightsoutError, messageOf, shellWord } from "#events";
 import type { Parts } from "#test/lab/parts.ts";
 import type { LabOptions } from "./lab.ts";
 import { newerTalos } from "./ordered.ts";
+import { scaleUpData } from "./spare.ts";
 
 export interface DemoNats {
   readonly lab: Required<Pick<LabOptions, "more" | "natsTokens" | "site">>;
@@ -70,6 +71,8 @@ function commandLines(url: string, site: string, token: string): string[] {
     "Power-cycle a machine, and upgrade another. These events need a program's token, and this one works only in this demo:",
     `${request}.power-cycle.worker-01 '{}' ${header}`,
     `${request}.upgrade-requested.gpu-02 '{"version":"${newerTalos}"}' ${header}`,
+    "Wake one more GPU machine:",
+    `${request}.scale-up-requested ${shellWord(JSON.stringify(scaleUpData))}`,
   ];
 }
 

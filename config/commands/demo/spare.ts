@@ -1,0 +1,34 @@
+// The default demo's GPU pool scales. Its third machine has no work, so it sleeps after the recovery and the user can wake it.
+import type { RackMachine } from "#test/lab/rack.ts";
+import { closet } from "./closet.ts";
+import { type Lab, labSpeed } from "./lab.ts";
+
+const spare: RackMachine = { name: "gpu-03", bmc: "dell", model: "PowerEdge R740", gpus: 2, bootMs: 45_000 };
+
+/** Options of `startLab` for the default demo. */
+export const defaultRack = { machines: [...closet, spare], more: { pools: { gpu: { scale: { min: 0 } } } } };
+
+/** The data of the `scale-up-requested` that the demo suggests. */
+export const scaleUpData = { pool: "gpu", add: 1 };
+
+const sleepsWithinMs = 12 * 60_000;
+/** The speed of the lab's clock while no run is open. */
+const idleSpeed = 60;
+
+/**
+ * Gives the recovered machine a Job, so that it stays awake, and waits for the spare to sleep. The wait may end without that, because the
+ * user can already hold the spare or freeze the site.
+ */
+export async function letSpareSleep(lab: Lab, recovered: string, say: (line: string) => void): Promise<void> {
+  const { clock, rack } = lab;
+  rack.kube.addPod({ name: "render", node: recovered, owner: "Job", requests: { "nvidia.com/gpu": "1" } });
+  say(`The GPU pool scales with demand. ${spare.name} has no work, so it sleeps after ten idle minutes (a few seconds here)`);
+  const hasSlept = async (): Promise<boolean> =>
+    (await lab.lightsout.worker.runs.since(0, spare.name)).some((run) => run.function === "sleep" && run.status === "finished");
+  const end = clock.mono() + sleepsWithinMs;
+  while (clock.mono() < end && !(await hasSlept())) {
+    clock.speed((await lab.lightsout.worker.runs.open()).length === 0 ? idleSpeed : labSpeed);
+    await clock.sleep(5000);
+  }
+  clock.speed(labSpeed);
+}
