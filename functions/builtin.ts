@@ -39,6 +39,7 @@ import baselineAccept from "./repair/baseline-accept.ts";
 import check from "./repair/check.ts";
 import repair from "./repair/repair.ts";
 import repairNow from "./repair/repair-now.ts";
+import makeRoom from "./scaling/make-room.ts";
 import scaleUp from "./scaling/scale-up.ts";
 import sleep from "./scaling/sleep.ts";
 import wake from "./scaling/wake.ts";
@@ -85,6 +86,7 @@ export const builtinFunctions: readonly FunctionSpec[] = [
   scaleUp,
   wake,
   sleep,
+  makeRoom,
   rebuild,
   remove,
   install,

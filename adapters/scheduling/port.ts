@@ -110,6 +110,8 @@ export interface Pod {
   readonly labels?: Readonly<Record<string, string>>;
   /** How long it must wait before it wakes a machine, if `cluster-autoscaler.kubernetes.io/pod-scale-up-delay` says so. */
   readonly delayMs?: number;
+  /** Absent if it is 0. */
+  readonly priority?: number;
 }
 
 export interface PendingPod extends Pod {
@@ -126,8 +128,6 @@ export interface BoundPod extends Pod {
   readonly noSuccessor?: true;
   /** Its shape does not show where a replacement could run: its volumes are ephemeral, or a ResourceClaim is shared or unmodelled. */
   readonly hasComplexClaim?: true;
-  /** Absent if it is 0. */
-  readonly priority?: number;
 }
 
 /** What a pod demands of a Node. */

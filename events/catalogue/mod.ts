@@ -76,7 +76,7 @@ export {
 } from "./power.ts";
 export { repairDue, repairRequested } from "./repair.ts";
 export { alertEnded, machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
-export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
+export { podBlocked, scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {
   checkRequested,
   componentUpgradeRequested,

@@ -60,3 +60,11 @@ export const sleepRequested = defineEvent("sleep-requested", {
   schema: z.strictObject({ machine, drain: z.boolean().default(false), reason, planned }),
   key: (data) => data.machine,
 });
+
+/** A pending `pod` fits on no machine, but would fit on this one without the pods in `evicts`, which have room elsewhere. */
+export const podBlocked = defineEvent("pod-blocked", {
+  origin: "internal",
+  lane: "std",
+  schema: z.strictObject({ machine, pod: z.string().min(1), evicts: z.array(z.string().min(1)).min(1) }),
+  key: (data) => data.machine,
+});

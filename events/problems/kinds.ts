@@ -160,6 +160,7 @@ const kinds = {
   sleepless: {},
   "sleeper-on": {},
   "blocked-pods": {},
+  "no-room": {},
   "timed-wake": {},
   "slept-through": {},
 

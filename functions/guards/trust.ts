@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Settings } from "#events";
 import { type Lapsed, trustNow } from "../shared/fleet/restrictions.ts";
-import { byOperator, disrupts, liftsTaint, returnsLate, sleeps, wakes } from "../shared/rules/acts.ts";
+import { byOperator, disrupts, liftsTaint, makesRoom, returnsLate, sleeps, wakes } from "../shared/rules/acts.ts";
 import { allow, ask, type BuiltinGuard } from "../shared/rules/verdict.ts";
 
 /** Applies the machine's trust: `observe` only reports, `ask` requires approval, and `auto` proceeds. */
@@ -22,7 +22,7 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       if (inForce === "auto") return allow(why);
       const person = byOperator(intent);
       if (person !== undefined) return allow(`${why}, and ${person} requested it`);
-      if (sleeps(intent) || wakes(intent)) return allow(`${why}, and its pool's scale section allows this`);
+      if (sleeps(intent) || wakes(intent) || makesRoom(intent)) return allow(`${why}, and its pool's scale section allows this`);
       if (returnsLate(intent) || liftsTaint(intent)) return allow(`${why}, and it finishes a run that was allowed`);
       // A run that was allowed to power the machine off may power it on again.
       if (!intent.first && !disrupts(intent)) return allow(`${why}, and the run is already in progress`);

@@ -54,6 +54,14 @@ export const scalingHelp = {
     causes: "A hold, observe mode, or a power limit.",
     steps: [step("See what blocks the wake, and remove that restriction", "lightsout why pod <namespace>/<pod>")],
   },
+  "no-room": {
+    meaning: "A pod has been pending for ten minutes, although the pods in its way would fit on other machines.",
+    causes: "The pool does not set scale.consolidate, a hold or a disruption budget prevents the move, or the pods in the way are Jobs.",
+    steps: [
+      step("See which pods are in the way, and how to move them", "lightsout why pod <namespace>/<pod>"),
+      step("If a move has failed, fix the cause and allow another move for the workload", "lightsout scale retry <cause>"),
+    ],
+  },
   "timed-wake": {
     meaning: "A scheduled wake is due, but the machine is not in service.",
     causes: "A hold, a freeze or another restriction blocks the wake.",

@@ -21,6 +21,7 @@ import { createDemandKeeper } from "./demands.ts";
 import { createLearner } from "./learner.ts";
 import { createPodTeller } from "./pod-events.ts";
 import { findInCapacity } from "./problems.ts";
+import { requestMoves } from "./room.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
@@ -98,6 +99,7 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, a
   return async (fleet: Fleet, load: Load): Promise<number> => {
     const plan = planWakes(fleet, load, ports);
     if (plan.wakes.length > 0) await publish.scaleUp(plan.wakes);
+    await requestMoves(runtime, plan.moves);
     tellPods(fleet, plan);
     const settlesInMs = await keepDemands(fleet, load, plan);
 

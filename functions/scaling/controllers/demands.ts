@@ -29,7 +29,7 @@ export function createDemandKeeper(
   const unused = agesIn(clock, timers.unused);
   const judgeWakes = createWakeJudge(records, clock, timers.orphaned);
 
-  return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
+  return async (fleet: Fleet, load: Load, { moves, onServing }: Plan): Promise<number> => {
     const { demands, now } = fleet;
     // The pods of unresponsive Nodes are left out: the scheduler has not tried to place them, so it cannot have refused them.
     const pending = Map.groupBy(load.pending, ({ workload }) => workload);
@@ -40,7 +40,7 @@ export function createDemandKeeper(
     const hasRoom = (pods: readonly PendingPod[]) => pods[isGang(pods) ? "every" : "some"](({ name }) => onServing.has(name));
     const unusedFor = unused([...pending].flatMap(([cause, pods]) => (hasRoom(pods) ? unmoved(cause) : [])));
     const waking = new Set(Object.values(fleet.wakes).flatMap((wake) => (wake.servesSince === undefined ? wake.causes : [])));
-    const judge = createJudge(fleet, load, pending, selects);
+    const judge = createJudge(fleet, load, pending, selects, new Set(moves.map(({ pod }) => pod.workload)));
 
     const nextOf = (cause: string, demand: Demand | undefined): Demand | undefined => {
       const hasSettled = (settlesIn.get(cause) ?? 1) <= 0;

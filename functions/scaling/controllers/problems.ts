@@ -5,6 +5,7 @@ import { isRecent, wornBy } from "../../shared/records/scaling.ts";
 import { whyNot } from "../../shared/rules/scheduling/fit.ts";
 import { findMissedWakes, findSleptThrough } from "../planner/timed-wakes.ts";
 import { heldCauses, wattsBudgetOf } from "../planner/up.ts";
+import { findPodsBehindOthers } from "./blocked-pods.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;
 
@@ -87,6 +88,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     ...findMissedWakes(fleet),
     ...findSleptThrough(fleet),
     ...blockedPods(fleet, ports),
+    ...findPodsBehindOthers(fleet, load, ports),
   ];
 }
 

@@ -13,6 +13,7 @@ import {
 } from "../../shared/fleet/fleet.ts";
 import { backoffOf, openRequests, wornBy } from "../../shared/records/scaling.ts";
 import { whyLapsed } from "../../shared/rules/drill.ts";
+import { keptForMoves } from "./room.ts";
 import { cheapestFirst, type Plan, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */
@@ -116,9 +117,9 @@ function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
   return reasons;
 }
 
-/** The Nodes that have room for the pods of an unresponsive Node, each with the reason to stay awake. */
-function awaitedPods({ displaced }: Fleet, { afterOthers, onServing }: Plan): ReadonlyMap<string, string> {
-  const reasons = new Map<string, string>();
+/** The Nodes that have room for the pods of an unresponsive Node or of a move, each with the reason to stay awake. */
+function awaitedPods({ displaced }: Fleet, { afterOthers, moves, onServing }: Plan): ReadonlyMap<string, string> {
+  const reasons = new Map(keptForMoves(moves));
   for (const { lostNode, name } of displaced) {
     const node = onServing.get(name) ?? afterOthers.get(name);
     if (node !== undefined) reasons.set(node, `it has the room for ${name}, whose Node ${lostNode} is not responding`);

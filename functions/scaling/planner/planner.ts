@@ -65,6 +65,7 @@ export function createPlanner(sources: PlannerSources, records: ScaleRecords): P
           since: seen.now,
           ...demands.get(cause),
           ...(request && { request }),
+          moves: undefined,
           stopped: undefined,
           tried: undefined,
         });
@@ -98,9 +99,11 @@ export function createPlanner(sources: PlannerSources, records: ScaleRecords): P
 
     retry: (cause) =>
       records.changeDemand(cause, (demand) => {
-        if (demand) return { ...demand, failed: undefined, stopped: undefined, tried: undefined };
+        if (demand) return { ...demand, failed: undefined, moves: undefined, stopped: undefined, tried: undefined };
         throw noCause(cause);
       }),
+
+    changeMoves: (cause, change) => records.changeDemand(cause, (demand) => demand && { ...demand, moves: change(demand.moves ?? []) }),
 
     async reserve(run, only) {
       for (let attempt = 1; attempt <= attempts; attempt += 1) {

@@ -92,12 +92,16 @@ export interface Judge {
   demand(demand: Demand): Demand;
 }
 
-/** @param pending the pending pods by their cause */
+/**
+ * @param pending the pending pods by their cause
+ * @param movesFor the causes for which a move is planned
+ */
 export function createJudge(
-  { members, now, wakes }: Fleet,
+  { demands, members, now, wakes }: Fleet,
   load: Load,
   pending: ReadonlyMap<string, readonly PendingPod[]>,
   selects: Scheduling["selects"],
+  movesFor: ReadonlySet<string>,
 ): Judge {
   let beside: ReturnType<typeof whyNotBeside> | undefined;
   const whyNotThere = (pod: Pod, template: Template, room: Room = template.room) => {
@@ -148,6 +152,8 @@ export function createJudge(
       const hasOtherDaemons =
         !isSameJson(before.daemons, template.daemons) && pods.some(({ shape }) => !whyNot(shape, before, before.room, selects));
       if (anyFits(pods, before) || hasOtherDaemons) return { ...tried(`, but has changed: ${misfit}`), kind };
+      // The machine was woken for the pods that are in the way, so the pending pods were never meant to fit.
+      if (demands.get(cause)?.moves || movesFor.has(cause)) return undefined;
       // A machine's free storage is known only while the machine is awake.
       return pods.every(({ shape }) => shape.basis && whyNot(shape, template, template.room, selects))
         ? tried(`, but ${misfit}`)

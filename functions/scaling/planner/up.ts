@@ -17,11 +17,14 @@ import type { Wake } from "../../shared/ports/capacity.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "../../shared/records/scaling.ts";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../../shared/rules/scheduling/placement.ts";
 import { createWattsBudget, peakWatts } from "../../shared/rules/watts.ts";
+import { type PlannedMove, planMoves } from "./room.ts";
 import { keepingOff, withoutTried } from "./tried.ts";
 
 /** Which machines to wake now, and how that was decided. */
 export interface Plan {
   readonly wakes: readonly Wake[];
+  /** The moves that make room for pods which fit on no machine. */
+  readonly moves: readonly PlannedMove[];
   /** The pending pods for which a Node in service has room, each with that Node. */
   readonly onServing: ReadonlyMap<string, string>;
   /** The pods that such a Node can take only after other pods run, because of their affinity or their topology spread. */
@@ -66,6 +69,7 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   chooseRequested(choice, fleet);
   if (only === undefined) chooseUnableToSleep(choice, fleet);
   const placed = chooseForPods(choice, fleet, load, scheduling.selects);
+  chooseForMoves(choice, placed.moves);
   chooseForPools(choice, fleet);
   chooseForAiring(choice, fleet, policy);
   return { wakes: withinOneRecord([...choice.chosen.values()], fleet), ...placed, vetoed: choice.vetoed };
@@ -139,7 +143,15 @@ function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice,
   for (const [machine = "", placed] of Map.groupBy(placing.pods, ({ name }) => on.get(name))) {
     wake(fleet.members.get(machine), [...new Set(placed.map(({ workload }) => workload))], "it has not fallen asleep yet");
   }
-  return { onServing, afterOthers, placing, placement: { ...all, on } };
+  return { onServing, afterOthers, placing, placement: { ...all, on }, moves: planMoves(fleet, load, placing, all) };
+}
+
+function chooseForMoves({ members, wake }: Choice, moves: readonly PlannedMove[]): void {
+  for (const { machine, pod, to } of moves) {
+    for (const member of members.filter((one) => to.includes(one.machine.node))) {
+      wake(member, [pod.workload], `it takes pods from ${machine}, to make room there for ${pod.name}`);
+    }
+  }
 }
 
 /** Removes the pods of unresponsive Nodes. Otherwise such a pod could block its own replacement, as with an anti-affinity within a zone. */

@@ -1,11 +1,13 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
-import { humanDuration, listed, type RunSummary, shellWord } from "#events";
+import { commandText, humanDuration, listed, type RunSummary, shellWord } from "#events";
 import { type Fleet, isAwake, type Member, otherScaler, podsToPlace, waitsForPerson, whyNotWoken } from "../../shared/fleet/fleet.ts";
 import { whyNot } from "../../shared/rules/scheduling/fit.ts";
 import { whyNotBeside } from "../../shared/rules/scheduling/neighbours.ts";
 import { type Reason, whyNotOthers } from "../../shared/rules/scheduling/placement.ts";
 import { arrivalText, readyAt } from "./arrival.ts";
+import { findBlocked } from "./blocked.ts";
+import { openAttempts } from "./room.ts";
 import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 
@@ -47,6 +49,8 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
   }
   const held = heldCauses(fleet).get(workload);
   if (held !== undefined) return says("stopped", `No more machines will be woken for ${workload}: ${held}`);
+  const behind = behindOthers(pod, fleet, load, plan);
+  if (behind) return says("full", behind, { others: grouped(othersOf(pod, fleet, load, plan, undefined)) });
   const node = plan.onServing.get(name) ?? plan.afterOthers.get(name);
   const next = lostNodeOf(pod, fleet) === undefined ? "the scheduler" : "the recovery of its Node";
   const awaited = plan.afterOthers.has(name) ? "the pods that its affinity or its topology spread depends on" : next;
@@ -80,6 +84,20 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
   const full = all.filter(({ is }) => is === "full").map(({ machine }) => machine);
   if (full.length > 0) return says("full", `No sleeping machine is available: the pod fits only on ${listed(full)}`, { others });
   return says("nothing-fits", "The pod does not fit on any machine in a pool with scaling enabled", { others });
+}
+
+/** Says which pods are in the way, and what Lightsout does or an operator can do about them. */
+function behindOthers(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): string | undefined {
+  const open = openAttempts(fleet).find((attempt) => attempt.pod === pod.name);
+  if (open) return `Lightsout is moving ${listed(open.evicts)} off ${open.machine} to make room for the pod (lightsout show ${open.run})`;
+  const move = plan.moves.find((one) => one.pod.name === pod.name && one.evicts.length > 0);
+  if (move) {
+    const pods = listed(move.evicts.map(({ name }) => name));
+    return `Lightsout will move ${pods} off ${move.machine} to make room for the pod, as soon as ${listed(move.to)} can take pods`;
+  }
+  const [blocked] = findBlocked(fleet, load, plan, ({ name }) => name === pod.name);
+  const next = blocked?.commands.slice(-1).map((command) => `Next: ${commandText(command)}`) ?? [];
+  return blocked && [blocked.why, blocked.remedy, ...next].join(". ");
 }
 
 /** What a run does or waits for, as the end of a sentence. */

@@ -1,5 +1,6 @@
 import type { LedgerEntry } from "#events";
 import type { Fleet } from "../fleet/fleet.ts";
+import type { MoveAttempt } from "../records/moves.ts";
 import type { Learned, PlannedWake, Sleep, SystemOn, Times } from "../records/scaling.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
@@ -14,6 +15,8 @@ export interface Planner {
   request(cause: string, run: string, request: Request): Promise<void>;
   /** Lets a cause that was stopped wake machines again. */
   retry(cause: string): Promise<void>;
+  /** Changes a workload's attempts to make room by compare-and-set. Does nothing if the workload no longer waits. */
+  changeMoves(cause: string, change: (now: readonly MoveAttempt[]) => readonly MoveAttempt[]): Promise<void>;
   /**
    * Plans, and reserves the chosen machines for this run by compare-and-set. A run that has already reserved machines gets the same
    * machines again.

@@ -11,6 +11,8 @@ export const previewLateReturn: Preview = (run) => [...previewUntaint(run), ...b
 
 export const previewEndEviction: Preview = () => [uncordonIfNeeded];
 
+export const previewMakeRoom: Preview = () => [act(titleOf("cordon")), act(titleOf("evict the pods in the way")), uncordon];
+
 export const previewGpuRelease: Preview = () => [act(titleOf("allow GPU pods")), uncordonIfNeeded];
 
 export const previewCheck: Preview = (run) => {

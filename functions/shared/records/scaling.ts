@@ -2,6 +2,7 @@ import { keepsGpuPodsOffForUs, noGpuPods } from "#adapters/cluster/port.ts";
 import type { Amounts, SavedNode, Template } from "#adapters/scheduling/port.ts";
 import { createRecords, dayMs, type EventStore, encodeToken, isSameJson, stableId } from "#events";
 import { defaultWakesPerDay, type Scale } from "../rules/policy.ts";
+import type { MoveAttempt } from "./moves.ts";
 
 // All times in these records are milliseconds since the epoch.
 
@@ -103,6 +104,7 @@ export type Demand = {
   readonly failed?: readonly { readonly machine: string; readonly run: string }[] | undefined;
   /** The kinds of machine that were woken for this demand and received none of its pods. */
   readonly tried?: readonly Tried[] | undefined;
+  readonly moves?: readonly MoveAttempt[] | undefined;
   /** The demand has no pods, and is kept only to remember `tried`. */
   readonly dormant?: true | undefined;
   /**

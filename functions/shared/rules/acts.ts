@@ -13,6 +13,7 @@ import {
   isUnattended,
   nodeReturnedLate,
   orderedBy,
+  podBlocked,
   rebuildRequested,
   recoveryRequested,
   removalRequested,
@@ -71,6 +72,9 @@ export const removes = ({ function: { on } }: Pick<ActIntent, "function">): bool
 /** Whether the function puts a machine to sleep, or wakes one. */
 export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === sleepRequested;
 export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === wakeRequested;
+
+/** Whether the function only moves a few pods off a machine, which keeps running with all its other pods. */
+export const makesRoom = ({ function: spec }: Partial<Pick<ActIntent, "function">>): boolean => spec?.on === podBlocked && !spec.own;
 
 /** Whether the function switches a machine on only if it sleeps, in order to upgrade it. */
 export const wakesFirst = (intent: Pick<ActIntent, "function">): boolean => traitsOf(intent.function).wakesFirst === true;
@@ -136,6 +140,7 @@ export const disrupts = (intent: Observed): boolean =>
   !isNonDisruptive(intent) &&
   !startsOrSetsUp(intent) &&
   !isOffAlready(intent) &&
+  !makesRoom(intent) &&
   !restartsBmcOnRequest(intent) &&
   !intent.observed?.isNeedless;
 

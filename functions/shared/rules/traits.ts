@@ -12,7 +12,7 @@ export type RunbookId =
   | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
   | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
   | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"
-  | "scale-up" | "sleep" | "untaint" | "upgrade" | "wake";
+  | "make-room" | "scale-up" | "sleep" | "untaint" | "upgrade" | "wake";
 
 /** Phrases for what a run does to its subject: while the run works, when it has succeeded, and when it had nothing to do. */
 type Phrases = readonly [doing: string, done: string, notDone: string];

@@ -34,6 +34,7 @@ export const runbookDescriptions: Readonly<Record<RunbookId, string>> = {
   "kubernetes-upgrade": "Upgrades Kubernetes, one component and one machine at a time.",
   "late-return": "Returns a machine to service that came back after its recovery had ended.",
   "machine-reboot": "Drains a machine and reboots it through Talos.",
+  "make-room": "Moves pods to other machines, so that a pending pod fits.",
   "node-lost": "Recovers an unresponsive machine with a forced power cycle.",
   "power-cycle": "Drains a machine, powers it off and on, and verifies it.",
   "power-off": "Drains a machine and shuts it down.",

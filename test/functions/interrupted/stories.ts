@@ -3,6 +3,7 @@ import type { FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
 import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outage.ts";
 import { serves } from "../power/outlets/mains-site.ts";
 import { load } from "../repair/checks/checks.ts";
+import { blockPod, move } from "../scaling/blocked-site.ts";
 import { scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
 import type { Stage, Story } from "./play.ts";
@@ -155,6 +156,14 @@ export const stories = {
     done: (world) => expect(!box(world).outlets[0]?.isOn() || serves(box(world))).toBe(true),
     ends: /stays awake/,
     parks: unknownShutdown,
+  },
+  "make-room": {
+    machines: ["gpu-01", machine].map((name) => ({ name, gpus: 1 })),
+    policy: { scale: scaleOf({ drain: true }) },
+    prepare: ({ world }) => blockPod(world, machine),
+    order: ["pod-blocked", { machine, ...move }],
+    done: (world) => expect([serves(box(world)), world.workloads.running("web")]).toEqual([true, ["gpu-01"]]),
+    ends: /no longer pending|have changed since the move was planned/,
   },
   wake: { ...scaling, prepare: asleep, order: ["wake-requested", { machine }], done: isServing },
   repair: {

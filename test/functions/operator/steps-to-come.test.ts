@@ -10,6 +10,7 @@ import { loseQuorum, lostControlPlane, lostQuorum } from "../control-plane/outag
 import { approvedChildRuns, bios, equip } from "../firmware/site.ts";
 import { database, load } from "../repair/checks/checks.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
+import { blockPod, move } from "../scaling/blocked-site.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
 
@@ -105,6 +106,14 @@ const stories: Record<string, readonly Story[]> = {
   "battery-off": [{ data: battery }],
   "battery-back": [{ prepare: after("battery-off", battery) }],
   "scale-up": [{ watch: true }],
+  "make-room": [
+    {
+      box: { gpus: 1 },
+      others: [{ name: "cp", ...controlPlane }, { name: "other", gpus: 1 }],
+      prepare: ({ world }) => blockPod(world, machine),
+      data: move,
+    },
+  ],
   wake: [asleep],
   sleep: [{ watch: true }, { watch: true, data: { drain: true } }],
   rebuild: [
@@ -166,6 +175,7 @@ async function runOf(rig: Rig, id: string, given?: object): Promise<string> {
 /** The words that announce a step which is no act, by the step's name. */
 const ofStep: readonly (readonly [RegExp, RegExp])[] = [
   [/^drain$/, /^Drain/],
+  [/^evict the pods in the way$/, /^Evict the pods/],
   [/^it has loaded what wipes it$/, /^Wipe the system disk/],
   [/: start its Job$/, /^Run the Job/],
   [/^uncordon$/, /^Uncordon/],
@@ -219,7 +229,7 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
     watch,
     etcd: true,
     patience: "60s",
-    policy: { rebootLabel: label, scale: scaleOf({ idle: "10h" }) },
+    policy: { rebootLabel: label, scale: scaleOf({ idle: "10h", drain: id === "make-room" }) },
   });
   const { ports, runtime } = rig;
   await rig.clock.sleep(minutes);

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { createLedger, createMemoryStore, createRuns, createWorker, type EventStore, type FunctionSpec, type GuardSources } from "#events";
 import lateReturn from "#functions/recovery/late-return.ts";
+import makeRoom from "#functions/scaling/make-room.ts";
 import { createCapacity } from "#functions/scaling/planner/capacity.ts";
 import scaleUp from "#functions/scaling/scale-up.ts";
 import sleep from "#functions/scaling/sleep.ts";
@@ -11,6 +12,7 @@ import { createScaleRecords } from "#functions/shared/records/scaling.ts";
 import { crashEverywhere, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { devices, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";
+import { blockPod, move } from "./blocked-site.ts";
 import { alike, scaleOf } from "./site.ts";
 
 const machine = "gpu-1";
@@ -93,6 +95,7 @@ async function everywhere({ asleep = [], at, data, prepare, spec }: Story, devic
     const { asleep = false, quarantine } = await createLedger(store).of(machine);
     return {
       ...{ status, asleep, quarantine, power: asked() ?? power(), where: `hit ${hit?.index} ${hit?.label}, ended ${status}: ${reason}` },
+      pods: world.machines().map(({ pods }) => pods.map(({ name }) => name)),
       isSaved: (await createScaleRecords(store).learned(machine)).sleep !== undefined,
       node: node.exists && { cordoned: node.unschedulable, team: node.labels.team },
       ons: world.machines().flatMap(({ writes }) => writes.filter(({ verb }) => verb === "power-on")).length,
@@ -166,3 +169,20 @@ test("late-return, crash after every write: a sleeper whose wake has timed out s
   ))
     expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 0 });
 });
+
+test.each(["crash", "stop"] as const)(
+  "make-room, %s at every point and a lost answer: the pod moves once, and no cordon stays",
+  async (how) => {
+    const prepare = async (world: FakeWorld, store: EventStore) => {
+      world.policy.scale = scaleOf({ drain: true });
+      await blockPod(world, machine);
+      const cause = "default/Deployment/train";
+      await createScaleRecords(store).changeDemand(cause, () => ({ cause, since: 0 }));
+      const { evict } = world.ports.cluster;
+      let calls = 0;
+      world.ports.cluster.evict = async (name, pod) => (await evict(name, pod)) ?? (++calls === 1 ? "the API did not respond" : undefined);
+    };
+    for (const end of await everywhere({ spec: makeRoom, data: { machine, ...move }, prepare }, "honest", how))
+      expect(end, end.where).toMatchObject({ ...serves, status: "ok", offs: 0, pods: [["train-0"], ["web-0"]] });
+  },
+);

@@ -50,7 +50,7 @@ export function podFacts(object: unknown): PodFacts | string {
       ...pod,
       ...(unmovable && { unmovable }),
       ...(node !== "" && hasOnlyEphemeralClaims(object) && { hasComplexClaim: true }),
-      ...(node !== "" && typeof priority === "number" && priority !== 0 && { priority }),
+      ...(typeof priority === "number" && priority !== 0 && { priority }),
       ...(delayMs !== undefined && { delayMs }),
       ...(node ? !daemon && !hasSuccessor(read) && { noSuccessor: true } : beyondShape(object)),
     },

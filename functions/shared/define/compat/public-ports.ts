@@ -14,6 +14,7 @@ import type { Fences } from "../../fleet/fences.ts";
 import type { History } from "../../fleet/history.ts";
 import type { MachineRestrictions } from "../../fleet/restrictions.ts";
 import type { Shed } from "../../fleet/shed.ts";
+import type { Capacity } from "../../ports/capacity.ts";
 import type { Evictions } from "../../ports/evictions.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
@@ -43,6 +44,7 @@ export interface ExtendedPorts {
   readonly cluster: PublicCluster;
   readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval">;
   readonly evictions?: Optional<Evictions, "whyPodsStay"> | undefined;
+  readonly capacity: Optional<Capacity, "changeMoves">;
   readonly os: Optional<Os, "hasAddress">;
   readonly talos: PublicTalosMachines;
   readonly configs: Optional<MachineConfigs, "versions" | "digests" | "duplicates" | "virtualAddresses" | "undeclared"

@@ -143,6 +143,10 @@ const tolerates = (tolerations: readonly Toleration[], taint: Taint) =>
       (key === "" || key === taint.key) && value === taint.value && (effect === "" || effect === taint.effect),
   );
 
+/** Whether the scheduler would put such a pod on a cordoned Node. */
+export const toleratesCordon = ({ tolerations }: Shape): boolean =>
+  tolerates(tolerations, { key: "node.kubernetes.io/unschedulable", value: "", effect: "NoSchedule" });
+
 const untolerated = ({ tolerations }: Pick<Shape, "tolerations">, { taints }: Template) =>
   taints.find((taint) => taint.effect !== "PreferNoSchedule" && !tolerates(tolerations, taint));
 

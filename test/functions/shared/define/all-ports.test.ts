@@ -31,7 +31,7 @@ test("every runbook gets all ports except the site's secrets", () => {
 });
 
 test("a runbook that does not act through the BMC causes no early login", () => {
-  const without = ["check", "csr-approver", "drift-repair", "etcd-bootstrap", "gpu-release", "late-return", "untaint"];
+  const without = ["check", "csr-approver", "drift-repair", "etcd-bootstrap", "gpu-release", "late-return", "make-room", "untaint"];
   expect(idsWhere((spec) => spec.acts.length > 0 && !logsIn(spec))).toEqual(without);
 });
 
