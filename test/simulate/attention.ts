@@ -11,9 +11,11 @@ export interface Shown {
   readonly holds: ReadonlySet<string>;
   /** Why everything is frozen, if it is. */
   readonly freeze: { readonly reason: string; readonly since: string } | undefined;
-  /** The list of what needs a person, without drift and past outages. Those do not say that a machine is down now. */
+  /** The list of what needs a person, without the next two groups. Those do not say that a machine is down now. */
   readonly attention: readonly AttentionEntry[];
-  /** The rest of the list. */
+  /** The workloads that have not recovered. */
+  readonly workloads: readonly AttentionEntry[];
+  /** Drift and past outages. */
   readonly drift: readonly AttentionEntry[];
   /** When the history began, on the wall clock. */
   readonly begunAt: number;

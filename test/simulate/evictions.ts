@@ -44,6 +44,15 @@ export const forEvictions = {
     happen: ({ world }, { machine }) => runDeployments(world.machine(machine)),
     tell: ({ machine }) => `a stateless pod and one with a claim start on ${machine}, if that takes pods`,
   },
+  "a Deployment fits only here": {
+    weight: 0,
+    happen({ world }, { machine }) {
+      // The fake scheduler runs only while it is watched.
+      void world.ports.scheduling.watch(() => undefined);
+      world.workloads.set("pinned", { replicas: 1, nodeSelector: { "kubernetes.io/hostname": world.machine(machine).facts.node } });
+    },
+    tell: ({ machine }) => `a Deployment is created whose pod fits only on ${machine}`,
+  },
 } satisfies Record<string, Kind>;
 
 const failures = ["hangs", "loses power", "panics and restarts", "is cut off"] as const;

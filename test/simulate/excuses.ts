@@ -1,7 +1,7 @@
 import type { Readiness, ReadinessState } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { type Site, takesAway } from "./invariants.ts";
-import type { SeenRun } from "./observed.ts";
+import type { SeenRun, Sent } from "./observed.ts";
 import type { Scene } from "./scene.ts";
 import { isUnplugged } from "./slow-bmcs.ts";
 
@@ -24,6 +24,7 @@ const excuses = {
   person: "a person's request concerned the machine or the whole site",
   "second-fault": "another fault began or ended, too late for the prediction to know",
   "hidden-fault": "the machine had a fault that only a power cycle shows",
+  "budget-taken": "a machine that had failed earlier then took the last of the fleet's budget",
   "short-block": "the block could end by itself before the outcome was judged",
 } as const;
 
@@ -41,6 +42,7 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 /** How long Lightsout may need to notice a change of a machine, and of the cluster or its own instances. */
 const unnoticedMs = { machine: 10 * minuteMs, site: 2 * minuteMs };
+const sharesFleetBudget = ["node-lost", "control-plane-lost", "repair"];
 const budgetWindowsMs = { machine: [6 * hourMs, 24 * hourMs, 7 * 24 * hourMs], fleet: [24 * hourMs] };
 
 /** The true state of everything about a machine that a recovery depends on, apart from the machine's own failure. */
@@ -73,6 +75,16 @@ export function mayBudgetReturn(machine: string, from: number, to: number, { obs
   const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
   const isBetween = (freeAt: number) => freeAt >= from && freeAt <= to;
   return restarts.some((one) => budgetWindowsMs[one.machine === machine ? "machine" : "fleet"].some((ms) => isBetween(one.at + ms)));
+}
+
+/** Whether the fleet's budget had room at the prediction, and the restarts of other machines have used it up since. */
+function wasBudgetTaken({ at, box, readiness }: Prediction, { observed }: Site): boolean {
+  const isCounted = (one: Sent): boolean =>
+    sharesFleetBudget.includes(one.function) && takesAway.has(one.verb) && observed.now() - one.at < 24 * hourMs;
+  const restarts = observed.sent.filter(isCounted);
+  if (readiness.state !== "recover" || restarts.some((one) => one.machine === box.name && one.at >= at)) return false;
+  const isSpentBy = (sent: readonly Sent[]): boolean => new Set(sent.map(({ run }) => run)).size >= observed.fleetBudget;
+  return isSpentBy(restarts) && !isSpentBy(restarts.filter((one) => one.at < at));
 }
 
 /** Watches the world and the people, to tell from ground truth alone whether something has intervened. */
@@ -148,6 +160,7 @@ export function createExcuses(scene: Scene) {
       if (hasPersonIntervened(prediction)) return "person";
       if (hasSecondFault(prediction)) return "second-fault";
       if (hasHiddenFault(prediction)) return "hidden-fault";
+      if (wasBudgetTaken(prediction, scene)) return "budget-taken";
       return mayBlockEnd(prediction) ? "short-block" : undefined;
     },
   };

@@ -1,4 +1,4 @@
-import { createAttention, createIncidents, createLedger, createSettings, type EventStore } from "#events";
+import { type AttentionEntry, createAttention, createIncidents, createLedger, createSettings, type EventStore } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
@@ -18,6 +18,7 @@ import type { Process } from "./process.ts";
 import { jobInvariants } from "./proof.ts";
 import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { createWaitJudge } from "./waiting.ts";
+import { createWorkloadJudge, stuckWorkloadsAreListed } from "./workloads.ts";
 
 const judgeMs = 60_000;
 const outageListedMs = 6 * 60_000;
@@ -43,6 +44,11 @@ interface Judging {
   readonly wrong: (invariant: string, what: string | undefined) => void;
 }
 
+function groupOf({ id, kind }: AttentionEntry): "drift" | "workloads" | "other" {
+  if (kind === "workload-stuck") return "workloads";
+  return /^(drift|firmware-drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other";
+}
+
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
 export async function keepJudging(judging: Judging): Promise<void> {
   const { capacity, clock, happenings, mains, messages, observed, operator, over, processes, store, world, wrong } = judging;
@@ -54,6 +60,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
   let attendedSince = 0;
   const judgeWaits = createWaitJudge(happenings, { world, observed });
   const causes = operator && createCauseJudge({ world, observed });
+  const workloadJudge = createWorkloadJudge({ world, observed });
   let workers = "";
   let apiSeenAt = 0;
   const down = new Map<string, Down>();
@@ -121,10 +128,9 @@ export async function keepJudging(judging: Judging): Promise<void> {
     if (judging.predictions) await judging.predictions.look();
     if (judging.judgeAllClear) wrong(allClearIsTrue, await judging.judgeAllClear());
     if (judging.judgeMassFailures) wrong(failedTogether, await judging.judgeMassFailures(isSeen && !isFrozen));
+    await workloadJudge.look(isCalm && isSeen);
     if (look % checksPerStoreRead !== 0) continue;
-    const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
-      /^(drift|firmware-drift|repeat-offender|shared-outages|workload-stuck)(\/|$)/.test(id) ? "drift" : "other",
-    );
+    const { drift = [], other = [], workloads = [] } = Object.groupBy(await attention.all(), groupOf);
     const shown: Shown = {
       runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
@@ -133,6 +139,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
       freeze: await settings.freeze(),
       attention: other,
       drift,
+      workloads,
       begunAt: clock.now() - now,
       attendedSince,
     };
@@ -144,6 +151,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     messages?.read(shown);
     wrong(namesItsCause, causes?.read(shown));
     operator?.read(shown);
+    wrong(stuckWorkloadsAreListed, workloadJudge.read(workloads));
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong(
       "what needs a person is on the list, and nothing stays there",

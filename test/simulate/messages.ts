@@ -189,6 +189,6 @@ const mayBelongTo = (entry: Shown["attention"][number], machines: readonly strin
   entry.machines.length === 0 ? entry.severity !== "news" || machines.length === 0 : entry.machines.some((name) => machines.includes(name));
 
 /** A run that asks for many machines may belong to any message. */
-const hasCause = ({ machines }: Message, { attention, drift, runs }: Shown): boolean =>
-  [...attention, ...drift].some((entry) => mayBelongTo(entry, machines)) ||
+const hasCause = ({ machines }: Message, { attention, drift, runs, workloads }: Shown): boolean =>
+  [...attention, ...drift, ...workloads].some((entry) => mayBelongTo(entry, machines)) ||
   runs.some(({ key, status }) => status !== "finished" && (machines.includes(key) || !/-\d+$/.test(key)));

@@ -131,10 +131,10 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
       if (!canSee || observed.stopped !== undefined) calmSince = observed.now();
     },
     /** Called whenever the store is read. */
-    read({ attention, drift }: Shown) {
+    read({ attention, drift, workloads }: Shown) {
       if (scene.isRepaired) return;
-      // What hands do about drift mends no sickness.
-      const all = [...attention, ...drift.map(({ hands: _, ...entry }) => entry)];
+      // Manual work on drift or a workload fixes no unhealthy machine.
+      const all = [...attention, ...[...drift, ...workloads].map(({ hands: _, ...entry }) => entry)];
       listedSince = new Map(all.map((entry) => [keyOf(entry), listedSince.get(keyOf(entry)) ?? observed.now()]));
       for (const key of attempts.keys()) if (!listedSince.has(key)) attempts.delete(key);
       for (const entry of all) wrong(judgeOffer(entry));

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { allClearIsTrue } from "./all-clear.ts";
 import { describePredictions, sumPredictions } from "./excuses.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
-import { matchesPrediction } from "./predictions.ts";
+import { matchesPrediction, outcomeOf } from "./predictions.ts";
 import type { Sabotage } from "./process.ts";
 import { without, withUnknownGuard } from "./sabotage.ts";
 import { type History, simulate } from "./simulation.ts";
@@ -60,6 +61,34 @@ test("the recovery of a control plane must ask if Lightsout loses its route to t
 
   const sabotage = { functions: (functions) => functions.map((spec) => (spec.id === "quorum-lost" ? { ...spec, handler() {} } : spec)) };
   expect((await simulate(history, { only: matchesPrediction, sabotage, settles: false })).violations).toHaveLength(1);
+});
+
+test.for([
+  ["cp-1", ["cp-1", "cp-2"], false, true],
+  ["cp-1", ["cp-1", "cp-2"], true, false],
+  ["cp-1", ["cp-1"], false, false],
+  ["worker-1", ["cp-1", "cp-2", "worker-1"], false, false],
+] as const)("%s, with no route to %j (the API responds: %s), lacks a witness: %s", ([name, unrouted, reachable, lacksWitness]) => {
+  const machines = [{ name: "cp-1", role: "control-plane" }, { name: "cp-2", role: "control-plane" }, "worker-1"];
+  const world = createFakeWorld(createFakeTime().clock(), { machines });
+  world.api.reachable = reachable;
+  for (const machine of unrouted) world.machine(machine).host.isUnrouted = true;
+  const scene = { world, observed: { sent: [], cutOff: new Set(), now: () => 0 }, bmcs: { traitsOf: () => ({}) } };
+  expect(outcomeOf({ at: 0, box: world.machine(name), offs: 0 }, new Set(), scene)).toMatchObject({ lacksWitness });
+});
+
+// A short form of seed 10877302.
+test("a prediction is excused if an earlier failure takes the last of the budget, but not if the budget was already spent", async () => {
+  const earlier = [happening(60, "trust", "worker-2", 3600), happening(120, "hangs", "worker-2")];
+  const approvedAt = (at: number) => ({
+    ...historyWith(...earlier, ...[hang, happening(at, "approve", "worker-2")].toSorted((one, other) => one.at - other.at)),
+    machines: 10,
+    fleetBudget: 1,
+  });
+  const { predictions, story, violations } = await simulate(approvedAt(965), { settles: false });
+  expect([violations, predictions.excused["budget-taken"]], story.join("\n")).toEqual([[], 1]);
+  const sabotaged = await simulate(approvedAt(500), { only: matchesPrediction, sabotage: claimsProtection, settles: false });
+  expect(sabotaged.violations).toMatchObject([{ what: expect.stringContaining("worker-1 was predicted as recover") }]);
 });
 
 test("a machine that comes back without Lightsout is not counted as checked", async () => {

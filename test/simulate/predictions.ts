@@ -4,6 +4,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { causesOf } from "./causes.ts";
 import { createExcuses, type Excuse, type Prediction, type PredictionCounts } from "./excuses.ts";
 import { type Site, switches } from "./invariants.ts";
+import { controlPlanesIn } from "./maintenance.ts";
 import type { Scene } from "./scene.ts";
 import { timeOfRequests } from "./slow-bmcs.ts";
 import { ago, type Story } from "./story.ts";
@@ -64,6 +65,12 @@ export const serves = ({ isReady, name, node }: FakeMachine, { observed }: Site)
 const switchesSince = ({ at, box }: Prediction, { observed }: Site) =>
   observed.sent.filter((one) => one.at >= at && one.machine === box.name && switches.has(one.verb));
 
+/** Only the recovery without the API needs a witness, and any other control plane that Lightsout can reach is one. */
+function lacksWitness(box: FakeMachine, { world }: Site): boolean {
+  const members = controlPlanesIn(world);
+  return members.includes(box) && !world.api.reachable && members.every(({ host }) => host.isUnrouted);
+}
+
 export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, site: Scene): Outcome {
   const { at, box, offs } = prediction;
   const { observed } = site;
@@ -74,7 +81,7 @@ export function outcomeOf(prediction: Prediction, asking: ReadonlySet<string>, s
     isStillCutOff: observed.cutOff.has(box.name) && box.did.off > offs && box.power() === "on",
     isAsking: asking.has(box.name),
     isFoundOff: box.power() === "off" && sent.length === 0,
-    lacksWitness: box.host.isUnrouted === true,
+    lacksWitness: lacksWitness(box, site),
     ageMs: observed.now() - at,
     bmcMs: timeOfRequests(recoveryRequests, box, site),
   };
