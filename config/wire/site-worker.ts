@@ -42,7 +42,7 @@ import { createRestrictions } from "#functions/shared/fleet/restrictions.ts";
 import { createShed } from "#functions/shared/fleet/shed.ts";
 import { createGpuRepairs } from "#functions/shared/ports/gpu-repairs.ts";
 import { createRepairs } from "#functions/shared/ports/repairs.ts";
-import { withFlashRecords } from "#functions/shared/records/firmware.ts";
+import { withFlashRecords } from "#functions/shared/probes/flashes.ts";
 import { createPrecedence } from "#functions/shared/rules/precedence.ts";
 import { createMakeSafe } from "#functions/shared/steps/make-safe.ts";
 import { siteSecrets } from "../schema/function-secrets.ts";
@@ -135,7 +135,7 @@ export function createSiteWorker(
   const now = () => clock.now();
   const inventory = withLearnedPatience(options.inventory, runtime, writtenTimes);
 
-  const powers = withOutlets(withFlashRecords(world.power, store, now), { mains: world.mains, inventory, clock });
+  const powers = withOutlets(withFlashRecords({ ...world, inventory }, store, now), { mains: world.mains, inventory, clock });
   const drillRecords = createDrills(settings, clock);
   const withHosts = withInheritedOff({ ...world, inventory, power: powers, drills: drillRecords }, runtime);
   const others = {

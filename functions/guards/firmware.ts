@@ -31,7 +31,15 @@ import {
   revives,
   stopsOrRestarts,
 } from "../shared/rules/acts.ts";
-import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../shared/rules/firmware/flash.ts";
+import {
+  afterNode,
+  afterReading,
+  type FlashRecord,
+  flashOf,
+  flashText,
+  longestFlashMs,
+  pendingUpdateOf,
+} from "../shared/rules/firmware/flash.ts";
 import { changesFirmware, leftForNextBoot } from "../shared/rules/firmware/journal.ts";
 import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 
@@ -148,6 +156,9 @@ export function firmwareGuard(
       const usesRecord =
         isPreflight(intent) || (planned && revives(intent)) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
       const record = await recordOf(machine, usesRecord ? undefined : await read(intent));
+      // The machine is probably just hung, so its recovery asks at once. The power cut still waits.
+      const asksFirst = record.boot?.isPresumed && !record.running && recovers(intent) && verb === "cordon";
+      if (asksFirst && record.abandoned) return askAbout(record.abandoned.name);
       return askIfAbandoned(intent, record, judge(intent, record));
     },
     async atGate(intent) {
@@ -155,7 +166,7 @@ export function firmwareGuard(
       if (!interrupts(verb) && !startsBoot.includes(verb)) return allow("this action cannot interrupt a flash");
       const record = await recordOf(machine);
       const answer = interrupts(verb) ? judge(intent, record) : allow("this action cannot interrupt a flash");
-      const applied = record.staged ?? record.abandoned?.name;
+      const applied = pendingUpdateOf(record);
       if (answer.says === "allow" && startsBoot.includes(verb) && applied !== undefined) await protectBoot(intent, applied);
       if (answer.says === "allow" && startsFlash(intent)) await flashes.start(machine, { name: intent.step, run: intent.run });
       return answer;
@@ -183,9 +194,12 @@ export function firmwareGuard(
 }
 
 function askIfAbandoned(intent: ActIntent, { abandoned }: FlashRecord, otherwise: Answer): AnswerOrQuestion {
-  if (otherwise.says !== "allow" || !abandoned || !bootsUnasked(intent)) return otherwise;
-  const reason = `"${abandoned.name}" was stopped before it was applied, and the next boot may apply it. The machine would then return to service without a check of its firmware and BIOS settings`;
-  return { ...ask(reason), about: [abandoned.name] };
+  return otherwise.says === "allow" && abandoned && bootsUnasked(intent) ? askAbout(abandoned.name) : otherwise;
+}
+
+function askAbout(update: string): AnswerOrQuestion {
+  const reason = `"${update}" was stopped before it was applied, and the next boot may apply it. The machine would then return to service without a check of its firmware and BIOS settings`;
+  return { ...ask(reason), about: [update] };
 }
 
 function judge(intent: ActIntent, record: FlashRecord): Answer {

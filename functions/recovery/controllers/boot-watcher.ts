@@ -1,6 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { lastAct, lastDisruption, outcomeOf, type Runs, type RuntimeContext, readJournal, switchesOn } from "#events";
 import { type Boot, noteBoot } from "../../shared/fleet/boots.ts";
+import { hasFlashedSince } from "../../shared/records/firmware.ts";
 import { changesFirmware } from "../../shared/rules/firmware/journal.ts";
 import { lateMs } from "../../shared/rules/recovery/evidence.ts";
 
@@ -57,7 +58,9 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
     const from = onAt ?? before.pausedAt;
     // A boot is timed only if the cluster was visible throughout. Otherwise the machine may have waited for the API, or returned unnoticed.
     const isTimed = !mayFlash && from !== undefined && from >= Math.max(earliest, seenSince) && from < at;
-    return { at, tookMs: isTimed ? at - from : undefined, cold: isTimed && onAt !== undefined, run };
+    // A cold boot that has flashed is stored without a time, so that a drill's own measurement of it is not used either.
+    const isUsual = isTimed && !(await hasFlashedSince(store, machine, from));
+    return { at, tookMs: isUsual ? at - from : undefined, cold: isTimed && onAt !== undefined, run };
   };
 
   /** @param seenForMs for how long the cluster has been visible without a break */

@@ -16,6 +16,7 @@ import {
 import { drillLapsed } from "../../shared/fleet/drills.ts";
 import { readFleet } from "../../shared/fleet/read-fleet.ts";
 import type { Capacity } from "../../shared/ports/capacity.ts";
+import { hasFlashedSince } from "../../shared/records/firmware.ts";
 import {
   createScaleRecords,
   isSeenEarly,
@@ -122,7 +123,8 @@ export function createSleepRecords({ clock, store }: Stored) {
     async wakeUp(machine, { bootMs, by, run, why }) {
       const { learned, planned } = await of(machine);
       await ledger.change(machine, (now) => endAsleep(now, { why, by, since: since(clock), event: run }));
-      await endSleep({ clock, store }, machine, learned.sleep, planned?.run === run ? planned.causes : [], bootMs);
+      const usualBootMs = bootMs !== undefined && (await hasFlashedSince(store, machine, clock.now() - bootMs)) ? undefined : bootMs;
+      await endSleep({ clock, store }, machine, learned.sleep, planned?.run === run ? planned.causes : [], usualBootMs);
     },
     async noteProven(system) {
       await createRecords<SystemOn>(store.kv, "capacity").change(provenKey(system), (known) => (known ? undefined : system));

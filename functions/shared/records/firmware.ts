@@ -1,8 +1,11 @@
-import type { Powers } from "#adapters/power/port.ts";
 import { type EventStore, isSameJson, machineRecord, present } from "#events";
-import { afterReading, type FlashRecord } from "../rules/firmware/flash.ts";
+import type { FlashRecord } from "../rules/firmware/flash.ts";
 
 export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
+/** When the newest flash, or boot that applies an update, began. The flash record may be gone before the Node is Ready. */
+const lastFlashRecord = machineRecord<{ readonly since: number }>("seen", "last-flash.");
+/** A boot is recorded before the request that starts it, and a slow BMC confirms that request this much later. */
+const beforeRequestMs = 120_000;
 
 /**
  * How long a repeated `start` counts as the same flash. An image that the last check held back may be sent much later, and the flash then
@@ -28,12 +31,14 @@ export interface Flashes {
 
 export function createFlashes(store: Pick<EventStore, "kv">, now: () => number): Flashes {
   const change: Flashes["change"] = async (machine, next) => {
-    await flashRecord.change(store, machine, (known = { machine }) => {
-      const { abandoned, boot, running, staged } = next(known);
+    const stored = await flashRecord.change(store, machine, (known = { machine }) => {
+      const { abandoned, boot, host, running, staged } = next(known);
       if (!abandoned && !boot && !running && !staged) return null;
-      const record = { machine, ...present({ running, staged, boot, abandoned }) };
+      const record = { machine, ...present({ running, staged, boot, abandoned, host }) };
       return isSameJson(record, known) ? undefined : record;
     });
+    const since = (stored?.boot ?? stored?.running)?.since;
+    if (since !== undefined) await lastFlashRecord.change(store, machine, (last) => (last && last.since >= since ? undefined : { since }));
   };
   return {
     change,
@@ -48,28 +53,8 @@ export function createFlashes(store: Pick<EventStore, "kv">, now: () => number):
   };
 }
 
-/**
- * Records the updates that any reading of `activity` shows. Wrap the real devices, below the attestations: an operator's confirmation that
- * a machine is off must not end a flash.
- */
-export function withFlashRecords(powers: Powers, store: Pick<EventStore, "kv">, now: () => number): Powers {
-  const flashes = createFlashes(store, now);
-  return {
-    of(machine, why) {
-      const power = powers.of(machine, why);
-      return {
-        ...power,
-        async activity(signal) {
-          const before = await flashes.of(machine);
-          const activity = await power.activity(signal);
-          await flashes.change(machine, (record) => {
-            // A slow answer must not end an update that another reading has found meanwhile.
-            const reading = isSameJson(record, before) ? activity : { ...activity, updatesUnknown: true };
-            return afterReading(record, reading, now());
-          });
-          return activity;
-        },
-      };
-    },
-  };
+/** Whether firmware may have been flashed since this time. A boot in that period says nothing about how long the next boot takes. */
+export async function hasFlashedSince(store: Pick<EventStore, "kv">, machine: string, since: number): Promise<boolean> {
+  const last = await lastFlashRecord.get(store, machine);
+  return last !== undefined && last.since >= since - beforeRequestMs;
 }

@@ -59,6 +59,7 @@ test("the buckets and keys of the records are a stored format", () => {
     "seen/hypervisor.* hypervisorRecord",
     "seen/image.* offerRecord",
     "seen/instances.loss instanceLossRecord",
+    "seen/last-flash.* lastFlashRecord",
     "seen/out-of-reach.* reachRecord",
     "seen/outages.patterns patternsRecord",
     "seen/part-faults.* partFaultsRecord",

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import firmwareUpdate from "#functions/firmware/firmware-update.ts";
-import { createFlashes, withFlashRecords } from "#functions/shared/records/firmware.ts";
+import { withFlashRecords } from "#functions/shared/probes/flashes.ts";
+import { createFlashes } from "#functions/shared/records/firmware.ts";
 import { flashOf } from "#functions/shared/rules/firmware/flash.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf } from "../rig.ts";
@@ -19,7 +20,7 @@ const scenarioOf = (declared: object) => ({
     const flashes = createFlashes(store, now);
     const ports = {
       ...world.ports,
-      power: withFlashRecords(world.ports.power, store, now),
+      power: withFlashRecords(world.ports, store, now),
       restrictions: { ...world.ports.restrictions, flashes },
       childRuns: approvedChildRuns(world),
     };

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import powerOn from "#functions/power/power-on.ts";
-import { createFlashes, type Flashes, withFlashRecords } from "#functions/shared/records/firmware.ts";
+import { withFlashRecords } from "#functions/shared/probes/flashes.ts";
+import { createFlashes, type Flashes } from "#functions/shared/records/firmware.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
 import { machine, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";
@@ -19,7 +20,7 @@ test("wherever the instance crashes, the boot that applies an update is recorded
       },
       ports: ({ fakes }) => ({ ...fakes.ports }),
       guards(runtime, { fakes: { ports } }) {
-        const power = withFlashRecords(ports.power, runtime.store, () => runtime.clock.now());
+        const power = withFlashRecords(ports, runtime.store, () => runtime.clock.now());
         return guardsOf(runtime, { ports: { ...ports, power } });
       },
       data: { machine },
