@@ -47,7 +47,7 @@ export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpus
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./observed/hardware.ts";
 export { hardwareRecord, partKinds, worstHealth } from "./observed/hardware.ts";
 export { healthOutline } from "./observed/health-outline.ts";
-export { type HypervisorSeen, hypervisorRecord } from "./observed/hypervisor.ts";
+export { type HypervisorSeen, hypervisorRecord, whyHostIsBusy } from "./observed/hypervisor.ts";
 export {
   compareIdentity,
   type Identity,

@@ -1,4 +1,5 @@
 // The VMs of a silent host have one problem and one next step, because nothing can be done about them one by one.
+import { whyHostIsBusy } from "../observed/hypervisor.ts";
 import { hostLabel, type SeenHost, silentHostOf } from "../observed/power.ts";
 import { type Action, commandText, isCommand, lightsout } from "../problems/command.ts";
 import type { Problem } from "../problems/problem.ts";
@@ -8,7 +9,7 @@ import { failedRevival } from "../state/ledger.ts";
 import { confirmOffCommand, type ManualFence, manualFenceOf, vmFenceText } from "../state/manual-fence.ts";
 import { minuteMs } from "../util/duration.ts";
 import { listed, plural } from "../util/text/words.ts";
-import { adviceForHold, manualStep } from "./advice.ts";
+import { adviceForHold, byHand, manualStep } from "./advice.ts";
 import { hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { adviceForQuestion, isRestarting, openRevivalOf, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords, severityOfDown } from "./site.ts";
@@ -83,6 +84,14 @@ function revivalOf({ machine }: SeenHost, site: SiteRecords): Action[] {
     : [];
 }
 
+/** A host that boots or flashes looks dead, and so may one that somebody is working on. */
+function adviceToLeaveAlone({ machine }: SeenHost, stage: ManualFence["stage"], site: SiteRecords): Advice | undefined {
+  if (machine === undefined) return undefined;
+  const busy = whyHostIsBusy(site.ledger.get(machine)?.life, { at: site.now });
+  if (busy !== undefined) return byHand(`Wait for ${machine}, and leave its power on: ${busy}`, machine);
+  return stage === "plug-in" ? undefined : adviceForHold(machine, site);
+}
+
 function adviceFor({ guests, host }: DownHost, site: SiteRecords, restartCommand?: string): Advice {
   const [vm] = guests;
   const { stage = "check" } = fenceOf(vm, site) ?? {};
@@ -93,6 +102,9 @@ function adviceFor({ guests, host }: DownHost, site: SiteRecords, restartCommand
   // Nobody is sent to unplug a host that Lightsout is restarting.
   const isRestarted = host.machine !== undefined && runsOf(host.machine, site).some(isRestartingHost);
   if (start && (isRestarted || requestFor({ guests, host }, site))) return start;
+  // A restart is offered during a boot only when that boot is stuck.
+  const leaveAlone = restartCommand === undefined && adviceToLeaveAlone(host, stage, site);
+  if (leaveAlone) return leaveAlone;
   if (stage === "unplug")
     return withCommands(
       manualStep("unplug", hands, vm, ...unconfirmed.map(confirmOffCommand)),

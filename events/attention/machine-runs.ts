@@ -62,3 +62,12 @@ export function adviceForParked({ hadNoEffect, key, run, step, title = step }: R
   const hands = `Check whether the step "${title}" took effect, then report the result with lightsout resume`;
   return { hands, manual: { code: "check-outcome", machine: key }, commands };
 }
+
+/** Why the recovery of a lost machine can only wait, such as a VM that Proxmox has locked or halted. */
+export function busyReason(machine: string, site: SiteRecords): string | undefined {
+  const { loss, mark } = site.ledger.get(machine)?.life ?? {};
+  const incident = site.incidents.get(machine);
+  if (mark?.activity?.code !== "bmc-busy" || mark.signs !== "alive" || incident?.state !== "open" || incident.id !== loss) return undefined;
+  // Only a recovery keeps the reading up to date.
+  return runsOf(machine, site).some(({ event }) => isRecovery(builtinTypeOf(event))) ? mark.activity.why : undefined;
+}

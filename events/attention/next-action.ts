@@ -12,7 +12,7 @@ import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, man
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
 import { adviceForGuest } from "./hosts.ts";
-import { adviceForParked, adviceForQuestion, handlingRun, isRestarting, isStoppedMidway, openRevivalOf, runsOf } from "./machine-runs.ts";
+import { adviceForParked, adviceForQuestion, busyReason, handlingRun, isRestarting, isStoppedMidway, openRevivalOf, runsOf } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
 type Rule = (machine: string, site: SiteRecords) => Advice | undefined;
@@ -31,7 +31,7 @@ export function nextAction(machine: string, site: SiteRecords): Advice {
   const overriding = first(adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
   if (overriding) return overriding;
 
-  const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifOff, duringRun, ifLost);
+  const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifBusy, ifOff, duringRun, ifLost);
   const diagnosis = site.diagnoses?.get(machine);
   if (!advice) return diagnosis?.advice ?? { commands: [lightsout("why", machine)] };
   if (!diagnosis || !isCertain(diagnosis)) return advice;
@@ -58,6 +58,11 @@ const ifAskedToCheck: Rule = (machine, { incidents }) => {
   const fence = manualFenceOf(incidents.get(machine));
   return fence && manualStep("check-machine", manualFenceText(machine, fence).manual, machine);
 };
+
+const ifBusy: Rule = (machine, site) =>
+  busyReason(machine, site) === undefined
+    ? undefined
+    : byHand(`Check ${machine} in Proxmox, and fix the cause or wait for its task to end. The recovery then continues`, machine);
 
 /** Other commands would wait behind such a run. Only a recovery's approval is offered, because another run's plan may wipe a disk. */
 const whileRunWaitsForPerson: Rule = (machine, site) => {

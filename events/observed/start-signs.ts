@@ -15,7 +15,7 @@ export interface LifeMark {
   readonly signs?: "alive" | "refusing" | "none";
   /** Whether its boot signal has moved. */
   readonly signalMoved?: boolean;
-  /** What its BMC reports that rules out a power cycle; `null` if the BMC reports no such activity, or is silent. */
+  /** The activity that its BMC last reported, if that rules out a power cycle, and `null` otherwise. */
   readonly activity?: { readonly code: "firmware" | "bmc-busy" | "bmc-booting"; readonly why: string } | null;
 }
 

@@ -3,6 +3,8 @@ import { type ActIntent, type ActVerb, type Clock, ifAnswered, listed, needlessC
 import type { Ports } from "../shared/define/define.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { type GuestsSeen, guestsOfUndeclared, hostAnswers, lastGuests, readGuests, whyOwnHost } from "../shared/probes/guests.ts";
+import { readHostLoss } from "../shared/probes/host-loss.ts";
+import { judgeLastReading } from "../shared/probes/judged-loss.ts";
 import { whatAnswersOn } from "../shared/probes/mains.ts";
 import { byOperator, disrupts, isNameConfirmed, isPreflight, isShedding, recovers } from "../shared/rules/acts.ts";
 import { recoversHypervisor } from "../shared/rules/hypervisor.ts";
@@ -13,16 +15,21 @@ import { isVm } from "../shared/rules/ways.ts";
 const gateMs = 700;
 const readMs = 60_000;
 
+const startsVms = "start its VMs";
+
 const isPowerAct = (verb: ActVerb): boolean => switchesOff(verb) || switchesOn(verb) || verb === "reset" || verb === "reset-controller";
 
 /** Whether the action takes the guests down. A cut that has begun is completed at the remaining outlets. */
 export const stopsGuests = (intent: ActIntent): boolean => disrupts(intent) && !(intent.verb === "mains-off" && intent.hasCut);
 
+const beginsRecovery = (intent: ActIntent): boolean => recoversHypervisor(intent) && intent.first && switchesOff(intent.verb);
+
 /**
  * Only with Proxmox. Allows only power actions on a hypervisor, and never switches off the host that Lightsout runs on. While a
  * guest shows life, or a running host may have guests that Lightsout cannot see, an operator must confirm the host's name. The recovery of
- * a hypervisor always asks for approval, and that one request includes the questions of the other guards. A host that is declared without
- * `role: hypervisor` needs its name only if its running VMs hold etcd's quorum.
+ * a hypervisor waits while the host boots or flashes, and always asks for approval. That one request includes the questions of the other
+ * guards, and a start of the host voids it. A host that is declared without `role: hypervisor` needs its name only if its running VMs hold
+ * etcd's quorum.
  */
 export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (intent: ActIntent) => Promise<string[]>): BuiltinGuard {
   const { inventory } = ports;
@@ -50,25 +57,35 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
     return peers.flatMap(({ name }, index) => (answers[index] ? [] : name));
   };
 
-  const judgeRecovery = async (intent: ActIntent, seen: GuestsSeen, signal: AbortSignal): Promise<AnswerOrQuestion> => {
-    const { machine, observed } = intent;
+  const judgeRecovery = async (intent: ActIntent, seen: GuestsSeen): Promise<AnswerOrQuestion> => {
+    const { approved, machine, observed, planned } = intent;
+    const isOff = observed.is === "done";
+    const found = await readHostLoss(machine, { isFresh: approved.size > 0 && !planned, isReadOnly: planned }, ports);
+    if (found.is === "wait" || found.is === "alive" || (found.is === "silent" && !isOff)) return wait(found.why);
+    const signal = timeoutOn(clock, readMs);
+    // A refusal would end the run before it has started the VMs.
+    if (seen.isHostAlive && (await hostAnswers(machine, ports, signal))) return wait("it has just responded");
     if (seen.isHostAlive || seen.living.length > 0)
       return {
         ...refuse(`${listed(seen.isHostAlive ? [machine] : seen.living)} showed life: there is nothing to recover`),
         code: needlessCode,
       };
-    const isOff = observed.is === "done" && observed.code !== "restarted";
+    const start = isOff ? undefined : (await ports.history.life(machine))?.streaks?.proven;
+    const doubts = [
+      start && `It was started at ${new Date(start.at).toISOString()}, and has not come back`,
+      found.doubt && `Check it first: ${found.doubt}`,
+    ].filter((doubt) => doubt !== undefined);
     const guests = [...seen.machines.map(({ name }) => name), ...seen.others];
     const [peers, questions] = await Promise.all([silentPeers(machine, signal), otherQuestions(intent)]);
     const sentences = [
       isOff ? "It is off, and somebody may be working on it" : "It is silent, and would be forced off",
+      ...doubts,
       guests.length > 0 && `Its guests: ${listed(guests)}`,
       !isOff && "It may also carry guests that Lightsout cannot see, such as a router or a NAS, and they would lose power too",
       peers.length > 0 && `Check the network first, because other hypervisors are silent too: ${listed(peers)}`,
       ...questions,
     ];
-    const action = observed.code === "restarted" ? [] : [isOff ? "power on" : "force off"];
-    const about = [...action, "start its VMs", ...seen.machines.map(({ name }) => `guest ${name}`), ...questions];
+    const about = [isOff ? "power on" : "force off", startsVms, ...seen.machines.map(({ name }) => `guest ${name}`), ...doubts, ...questions];
     return { ...ask(sentences.filter(Boolean).join(". ")), about };
   };
 
@@ -76,22 +93,29 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
     name: "hypervisor",
     withdrawsQuestions: true,
     concerns: (intent) => isHost(intent) || mayStopUndeclared(intent),
+    interrupts(intent) {
+      if (!beginsRecovery(intent)) return undefined;
+      return async (signal) => ["wait", "alive"].includes((await readHostLoss(intent.machine, { signal }, ports)).is);
+    },
     async check(intent) {
-      const { first, machine, observed, verb } = intent;
+      const { machine, observed, verb } = intent;
       if (!isHost(intent)) return await judgeUndeclared(intent);
       if (!isPowerAct(verb)) return refuse("it is a hypervisor, so Lightsout only switches its power");
-      const beginsRecovery = recoversHypervisor(intent) && first && switchesOff(verb) && !observed.isNeedless;
-      if (!beginsRecovery && !stopsGuests(intent)) return allow("this action stops no guest");
-      const signal = timeoutOn(clock, readMs);
-      const seen = isPreflight(intent) ? undefined : await readGuests(machine, ports, signal);
+      if (!beginsRecovery(intent) && !stopsGuests(intent)) return allow("this action stops no guest");
+      if (observed.isNeedless) return { ...ask("It responds again, so only its VMs would be started"), about: [startsVms] };
+      const seen = isPreflight(intent) ? undefined : await readGuests(machine, ports, timeoutOn(clock, readMs));
       const own = whyOwnHost(inventory.machine(machine), seen?.machines ?? (await lastGuests(machine, ports)));
       if (own !== undefined) return refuse(`${own}, so Lightsout could not power it on again. Switch it manually`);
       if (!seen) return ask(recovers(intent) ? "a hypervisor is recovered only with approval" : "running guests need --confirm");
-      return recoversHypervisor(intent) ? await judgeRecovery(intent, seen, signal) : judgeRequest(intent, seen, inventory);
+      return recoversHypervisor(intent) ? await judgeRecovery(intent, seen) : judgeRequest(intent, seen, inventory);
     },
     /** Probes again, because a login to the BMC may take many seconds. A running machine responds at once. */
     async atGate(intent) {
       if (!isHost(intent) || !stopsGuests(intent) || isNameConfirmed(intent)) return allow("no guest needs to be checked");
+      if (recoversHypervisor(intent)) {
+        const found = await judgeLastReading(intent.machine, {}, ports);
+        if (found?.is !== "lost") return wait(found?.why ?? "it must be read again");
+      }
       const soon = timeoutOn(clock, gateMs);
       const guests = (await lastGuests(intent.machine, ports)).map(({ name }) => name);
       const probes: (() => Promise<unknown>)[] = guests.map((name) => () => whatAnswersOn(name, ports, soon));

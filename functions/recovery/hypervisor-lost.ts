@@ -1,18 +1,15 @@
-import { type ActOutcome, hypervisorLost, type Step } from "#events";
+import { type Act, type ActOutcome, type BuiltinAct, hypervisorLost, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewHypervisorLost } from "../shared/previews/power.ts";
 import { hostAnswers } from "../shared/probes/guests.ts";
-import { lookAtBoot } from "../shared/probes/start.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
 import { finishingRestart } from "../shared/steps/bring-back.ts";
 import { startGuests } from "../shared/steps/guests.ts";
+import { withLastReading } from "../shared/steps/last-reading.ts";
 import { cutMains } from "../shared/steps/mains.ts";
 import { forceOff, stayOff } from "../shared/steps/power.ts";
-import { startedSince } from "../shared/steps/restarted.ts";
-import { type Adapt, unlessNeedless } from "../shared/steps/steps.ts";
-import { unlessStarted } from "../shared/steps/switch-off.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
 
 /**
@@ -22,7 +19,7 @@ import { switchOn } from "../shared/steps/switch-on.ts";
 export default defineRunbook(
   {
     id: "hypervisor-lost",
-    revision: 1,
+    revision: 2,
     ifInterrupted: finishingRestart,
     on: hypervisorLost,
     acts: ["force-off", "mains-off", "mains-on", "power-on"],
@@ -60,13 +57,24 @@ export default defineRunbook(
   },
 );
 
-/** Nothing is sent if the hypervisor responds again, or if somebody has restarted it while the approval request was open. */
+/**
+ * Nothing is sent to a hypervisor that responds again. The code is then `restarted` if an operator has approved the recovery, and so expects
+ * the VMs back, and `not-needed` otherwise. The guard `hypervisor` waits while the host boots.
+ */
 async function forceOffWhileSilent(machine: string, step: Step, ports: Ports): Promise<ActOutcome> {
-  const boot = await step.read("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
-  const since = startedSince(machine, { ...boot, position: step.self.position }, ports);
   const whyNot = async (signal: AbortSignal): Promise<string | null> =>
     (await hostAnswers(machine, ports, signal)) ? "it responds again, so it was not power-cycled" : null;
-  const whileSilent: Adapt = (act) => unlessNeedless(whyNot, unlessStarted(act, since));
+  const whileSilent = (cut: Act): BuiltinAct => {
+    const act = step.self.isPlan ? cut : withLastReading(cut, ports);
+    return {
+      ...act,
+      whyNotAsk: whyNot,
+      async before(signal) {
+        const seen = await whyNot(signal);
+        return seen === null ? await (act.before ?? act.observe)(signal) : { is: "done", code: "restarted", seen, isNeedless: true };
+      },
+    };
+  };
   return isCutByOutlets(ports.inventory.machine(machine))
     ? await cutMains(machine, step, ports, { first: whileSilent })
     : await step.act("power off", whileSilent(forceOff(machine, ports)));

@@ -136,3 +136,15 @@ test.for(["nothing on it answers", "power off", "check for Ceph fencing"])(
       await rig.untilAllClear();
     }),
 );
+
+test("a VM inherits no Off from a plug that has passed no drill", () =>
+  withHosts({ declaredHosts: { pve1: plug } }, async ({ clock, lightsout, pass, pve1, tainted }) => {
+    const withoutOutlets = { run: "before", offMs: 5000, bootMs: minutes, gpus: 0, hardware: {}, at: new Date(clock.now()).toISOString() };
+    await lightsout.worker.runtime.settings.setDrill("pve1", withoutOutlets);
+    // The plug feeds the host's switch, so the host and its VMs keep running.
+    pve1.host.hasOtherSupply = true;
+    pve1.outlets[0].press("off");
+    pve1.isolate();
+    await pass(6 * minutes);
+    expect([...tainted]).toEqual([]);
+  }));

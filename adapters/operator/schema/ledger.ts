@@ -46,6 +46,11 @@ const life = z
         apiOutage: z.number().exactOptional().describe("when the last long outage of the Kubernetes API began; 0 if there was none"),
         signs: z.enum(["alive", "refusing", "none"]).exactOptional(),
         signalMoved: z.boolean().exactOptional(),
+        activity: z
+          .strictObject({ code: z.enum(["firmware", "bmc-busy", "bmc-booting"]), why: z.string() })
+          .nullable()
+          .exactOptional()
+          .describe("an activity that rules out a power cycle"),
       })
       .describe("the last readings"),
     started: start.exactOptional().describe("the last sign of a start, which restarts the grace period"),

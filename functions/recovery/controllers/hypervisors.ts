@@ -2,6 +2,7 @@ import { hypervisorsIn, type Machine } from "#adapters/inventory/port.ts";
 import {
   bucketCopy,
   defineTimers,
+  elapsedBetween,
   type HypervisorSeen,
   hypervisorLost,
   hypervisorRecord,
@@ -21,30 +22,30 @@ import type { Ports } from "../../shared/define/define.ts";
 import { lastPowerOn } from "../../shared/fleet/last-power-on.ts";
 import { trustNow } from "../../shared/fleet/restrictions.ts";
 import { hostAnswers, readGuests, whyOwnHost } from "../../shared/probes/guests.ts";
-import { askPower } from "../../shared/probes/start.ts";
+import { readHostLoss } from "../../shared/probes/host-loss.ts";
+import { bootTimeout } from "../../shared/probes/lost.ts";
+import { graceMsOf, type LossWatch, watchesOf, watchOf } from "../../shared/probes/watcher.ts";
 import { recoversHypervisor } from "../../shared/rules/hypervisor.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
 
 const everyMs = 20_000;
-/** After a longer gap between two readings, a host may have answered or restarted unseen. */
-const gapMs = 3 * 60_000;
 /** The pause after a request that ended without an action and without an operator's decision. It doubles each time. */
 const retryMs = 5 * 60_000;
 /** After Proxmox answers for a host's VMs again, the next verdict on the host takes at most this long. */
 const verdictMs = 2 * 60_000;
-
-/** A silence as this instance has watched it, on the monotonic clock. */
-interface Silence {
-  readonly since: number;
-  readAt: number;
-  /** The BMC's last reset time. A new one shows a boot, which gets a new grace period. */
-  readonly boot: string | undefined;
-}
+/** Memory training can make one POST much longer than the host's usual boot. */
+const longPostMs = 15 * 60_000;
 
 /** Why no recovery is requested. With `host-down`, the problem of that kind already says what to do. */
 type Obstacle = Pick<Problem, "why" | "hands" | "commands"> | "host-down";
 
-const silencesOf = defineTimers(() => new Map<string, Silence>());
+/** The watches of silent hosts outlast a reload, which therefore does not restart their grace periods. */
+const silencesOf = defineTimers(() => new Map<string, LossWatch>());
+
+const adviceToCycle = (host: string): Pick<Problem, "hands" | "commands"> => ({
+  hands: `Check the console of ${host}`,
+  commands: [lightsout("why", host), lightsout("power cycle", host, "--hard")],
+});
 
 /** Starts `hypervisor-lost` for a declared hypervisor that has been silent with all its guests for its grace period, or reports why not. */
 export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports: Ports): SiteController | undefined {
@@ -60,10 +61,8 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
   /** Requests the recovery, unless an earlier run rules that out. */
   const request = async ({ name }: Machine, seen: HypervisorSeen): Promise<Obstacle | undefined> => {
     const { requests = 0, silentSince = 0 } = seen;
-    const commands = [lightsout("why", name), lightsout("power cycle", name, "--hard")];
-    const hands = `Check the console of ${name}`;
     const started = await lastPowerOn(name, silentSince, runs, store);
-    if (started) return { why: `Run ${started.run} has already powered it on`, hands, commands };
+    if (started) return { why: `Run ${started.run} has already powered it on`, ...adviceToCycle(name) };
     // The id is stable, so a crash before the record is written does not start a second run.
     const idOf = (count: number): string => stableId(hypervisorLost.type, name, silentSince, count);
     if (requests > 0) {
@@ -71,23 +70,19 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
       const end = last && outcomeOfRun(last);
       if (!end) return undefined;
       const isRecent = clock.now() - Date.parse(last.updatedAt) < retryMs * 2 ** (requests - 1);
-      if (isEndedByPerson(end) || isRecent) return { why: `Its recovery ended: ${last.reason}`, hands, commands };
+      if (isEndedByPerson(end) || isRecent) return { why: `Its recovery ended: ${last.reason}`, ...adviceToCycle(name) };
     }
     await bus.publish(hypervisorLost, { machine: name }, { id: idOf(requests), source });
     await hypervisorRecord.change(store, name, () => ({ ...seen, requests: requests + 1 }));
     return undefined;
   };
 
-  /** Notes one more silent reading. */
-  const noteSilence = async (name: string, signal: AbortSignal): Promise<Silence> => {
-    const known = silences.get(name);
-    const { lastReset, state } = await askPower(name, ports, signal);
-    const boot = state === null ? known?.boot : `${state} ${lastReset}`;
-    const now = clock.mono();
-    const silence = known && now - known.readAt < gapMs && boot === known.boot ? known : { since: now, readAt: now, boot };
-    silence.readAt = now;
-    silences.set(name, silence);
-    return silence;
+  /** A host has no incident whose end would outdate its readings. */
+  const endSilence = async (name: string): Promise<void> => {
+    silences.delete(name);
+    watchesOf(ports).delete(name);
+    obstacles.set(name, undefined);
+    if (await ports.history.life(name)) await runtime.ledger.change(name, ({ life: _, ...entry }) => entry);
   };
 
   const follow = async (host: Machine, signal: AbortSignal): Promise<void> => {
@@ -95,20 +90,24 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
     const stored = await hypervisorRecord.inPicture(picture, name);
     const hasAnswered = stored !== undefined && stored.alive === alive;
     if (await hostAnswers(name, ports, signal)) {
-      silences.delete(name);
-      obstacles.set(name, undefined);
+      await endSilence(name);
       if (!hasAnswered || stored.silentSince !== undefined) await hypervisorRecord.change(store, name, () => ({ alive }));
       return;
     }
     const seen = { silentSince: clock.now(), ...stored, alive };
     if (hasAnswered && stored.silentSince === undefined) await hypervisorRecord.change(store, name, () => seen);
-    const silence = await noteSilence(name, signal);
+    const earlier = silences.get(name);
+    if (earlier && !watchesOf(ports).has(name)) watchesOf(ports).set(name, earlier);
+    const watch = watchOf(name, ports);
+    silences.set(name, watch);
+    const { is } = await readHostLoss(name, { mayBeOlder: true, signal }, ports);
     if ((await runtime.claims.holder(name)) || (await ports.restrictions.whyLeftAlone(name)) !== undefined) {
       obstacles.set(name, undefined);
       return;
     }
-    if (clock.mono() - silence.since < milliseconds(ports.inventory.patience(name))) return;
-    obstacles.set(name, (await findObstacle(host, hasAnswered, { ports, runtime }, signal)) ?? (await request(host, seen)));
+    if (clock.mono() - watch.seen.since < (await graceMsOf(name, ports))) return;
+    if (is === "wait" || is === "alive") obstacles.set(name, await findStuckFirmware(name, ports));
+    else obstacles.set(name, (await findObstacle(host, hasAnswered, { ports, runtime }, signal)) ?? (await request(host, seen)));
     const hasObstacle = obstacles.get(name) !== undefined;
     if (hasAnswered && hasObstacle !== (stored.hasObstacle ?? false))
       await hypervisorRecord.change(store, name, (now) => now && { ...now, hasObstacle });
@@ -144,6 +143,17 @@ async function readReturnedHosts({ clock, picture }: RuntimeContext): Promise<Re
     if (Math.abs(clock.now() - Date.parse(hostOutage.endedAt)) < verdictMs) returned.add(host.machine);
   }
   return returned;
+}
+
+/** No recovery interrupts a POST or a flash, so an operator is notified if either does not end. */
+async function findStuckFirmware(host: string, ports: Ports): Promise<Obstacle | undefined> {
+  const { aliveSince, mark } = (await ports.history.life(host)) ?? {};
+  if (!aliveSince || !mark?.activity) return undefined;
+  const limitMs = Math.max(longPostMs, milliseconds(bootTimeout(host, ports)));
+  if (elapsedBetween(aliveSince, ports.history.moment()) < limitMs) return undefined;
+  const why = `Its BMC still reports that ${mark.activity.why}`;
+  if (mark.activity.code !== "firmware") return { why, ...adviceToCycle(host) };
+  return { why, hands: `Check the progress of the update in the BMC of ${host}`, commands: [lightsout("why", host)] };
 }
 
 /** Why the silence of a hypervisor cannot lead to a recovery. */

@@ -6,11 +6,12 @@ import type { ManualFences } from "../../shared/ports/manual-fences.ts";
 import { isDownInBlackout } from "../../shared/records/blackout.ts";
 import { flashOf, flashText } from "../../shared/rules/firmware/flash.ts";
 import { fleet, nextStorms, type StormLimits } from "../../shared/rules/storms.ts";
+import { whyHostIsLeftAlone } from "../probes/host-obstacle.ts";
 import { readStorms } from "./outage.ts";
 
 interface Sources extends Pick<ManualFences, "endAttestation"> {
   readonly runtime: BaseContext;
-  readonly ports: Pick<Ports, "cluster" | "inventory" | "restrictions">;
+  readonly ports: Pick<Ports, "cluster" | "history" | "inventory" | "restrictions">;
   readonly stopFile: () => string | undefined;
   readonly storm: StormLimits;
 }
@@ -46,7 +47,7 @@ export function createManualFences({ endAttestation, ports, runtime, stopFile, s
       const freeze = await settings.freeze();
       if (freeze) return `frozen by ${personText(freeze.by)}: ${freeze.reason}`;
       if ((await trustNow(machine, settings, inventory)).set === "observe") return "its trust is observe";
-      return await restrictions.whyLeftAlone(machine);
+      return (await restrictions.whyLeftAlone(machine)) ?? (await whyHostIsLeftAlone(machine, ports, settings));
     },
     async attestation(machine) {
       const given = await settings.attestation(machine, clock.now());

@@ -13,6 +13,7 @@ import {
   raceAbort,
 } from "#events";
 import type { Ports } from "../define/define.ts";
+import { hindranceOfReport } from "../rules/recovery/preconditions.ts";
 import {
   type BmcReading,
   firstSightings,
@@ -171,12 +172,15 @@ async function readBmc(machine: string, watch: LossWatch, withActivity: boolean,
   return { activity, status, signals, signalsAt, lastReset, gapMs: watch.gapMs };
 }
 
-function markOf({ hasRestarted, last }: Sightings): LifeMark {
+function markOf({ activity, hasRestarted, last }: Sightings): LifeMark {
   if (!last) return {};
   if (typeof last.bmc === "string") return { power: "silent" };
   const { lastReset, status } = last.bmc;
   const power = status.seems ?? status.state;
-  return present({ lastReset, power: power === "unknown" ? undefined : power, signalMoved: hasRestarted });
+  return {
+    ...present({ lastReset, power: power === "unknown" ? undefined : power, signalMoved: hasRestarted }),
+    ...(activity && { activity: hindranceOfReport(activity) ?? null }),
+  };
 }
 
 /** A reading that outlasts its watch is not recorded, because the machine has returned meanwhile. */

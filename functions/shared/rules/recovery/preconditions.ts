@@ -3,6 +3,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Activity } from "#adapters/power/port.ts";
+import type { LifeMark } from "#events";
 import type { ReasonKey } from "../readiness-reasons.ts";
 
 /** A precondition of a recovery that does not hold. */
@@ -14,15 +15,17 @@ export interface Hindrance {
 /**
  * Why the activity that the BMC reports rules out a power cycle; `undefined` if it does not.
  *
- * @param activity the reading, or why there is none
  * @param mayCutBoot evidence allows interrupting a boot
  */
-export function hindranceOfActivity(activity: Activity | string, mayCutBoot = false): Hindrance | undefined {
-  if (typeof activity === "string") return { code: "bmc-activity", why: activity };
+export function hindranceOfReport(activity: Activity, mayCutBoot = false): NonNullable<LifeMark["activity"]> | undefined {
   if (activity.firmwareUpdate) return { code: "firmware", why: `a firmware update is running: ${activity.raw}` };
   if (activity.busy !== undefined) return { code: "bmc-busy", why: activity.busy };
   return activity.booting && !mayCutBoot ? { code: "bmc-booting", why: `it is booting: ${activity.raw}` } : undefined;
 }
+
+/** Like `hindranceOfReport`. A string says why there is no reading. */
+export const hindranceOfActivity = (activity: Activity | string, mayCutBoot = false): Hindrance | undefined =>
+  typeof activity === "string" ? { code: "bmc-activity", why: activity } : hindranceOfReport(activity, mayCutBoot);
 
 /** Talos reboots a machine whose configuration stops its boot. The silence during that reboot is no reason for a power cycle. */
 export const hindranceOfDiagnosis = (diagnosis: { readonly code: string; readonly summary: string } | undefined): Hindrance | undefined =>
