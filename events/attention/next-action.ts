@@ -12,7 +12,16 @@ import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, man
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
 import { adviceForGuest } from "./hosts.ts";
-import { adviceForParked, adviceForQuestion, busyReason, handlingRun, isRestarting, isStoppedMidway, openRevivalOf, runsOf } from "./machine-runs.ts";
+import {
+  adviceForParked,
+  adviceForQuestion,
+  busyReason,
+  handlingRun,
+  isRestarting,
+  isStoppedMidway,
+  openRevivalOf,
+  runsOf,
+} from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
 type Rule = (machine: string, site: SiteRecords) => Advice | undefined;

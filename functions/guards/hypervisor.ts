@@ -85,7 +85,13 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
       peers.length > 0 && `Check the network first, because other hypervisors are silent too: ${listed(peers)}`,
       ...questions,
     ];
-    const about = [isOff ? "power on" : "force off", startsVms, ...seen.machines.map(({ name }) => `guest ${name}`), ...doubts, ...questions];
+    const about = [
+      isOff ? "power on" : "force off",
+      startsVms,
+      ...seen.machines.map(({ name }) => `guest ${name}`),
+      ...doubts,
+      ...questions,
+    ];
     return { ...ask(sentences.filter(Boolean).join(". ")), about };
   };
 
@@ -102,7 +108,7 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
       if (!isHost(intent)) return await judgeUndeclared(intent);
       if (!isPowerAct(verb)) return refuse("it is a hypervisor, so Lightsout only switches its power");
       if (!beginsRecovery(intent) && !stopsGuests(intent)) return allow("this action stops no guest");
-      if (observed.isNeedless) return { ...ask("It responds again, so only its VMs would be started"), about: [startsVms] };
+      if (observed.code === "restarted") return { ...ask("It responds again, so only its VMs would be started"), about: [startsVms] };
       const seen = isPreflight(intent) ? undefined : await readGuests(machine, ports, timeoutOn(clock, readMs));
       const own = whyOwnHost(inventory.machine(machine), seen?.machines ?? (await lastGuests(machine, ports)));
       if (own !== undefined) return refuse(`${own}, so Lightsout could not power it on again. Switch it manually`);

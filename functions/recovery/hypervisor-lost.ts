@@ -71,7 +71,7 @@ async function forceOffWhileSilent(machine: string, step: Step, ports: Ports): P
       whyNotAsk: whyNot,
       async before(signal) {
         const seen = await whyNot(signal);
-        return seen === null ? await (act.before ?? act.observe)(signal) : { is: "done", code: "restarted", seen, isNeedless: true };
+        return seen === null ? await (act.before ?? act.observe)(signal) : { is: "done", code: "restarted", seen };
       },
     };
   };

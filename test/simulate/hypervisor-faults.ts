@@ -3,8 +3,9 @@ import { holdReleased, powerCycle, powerOffRequested, powerOnRequested } from "#
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
+import { answer } from "./people.ts";
 import type { Scene } from "./scene.ts";
-import { plugIn, unplug } from "./slow-bmcs.ts";
+import { isUnplugged, plugIn, unplug } from "./slow-bmcs.ts";
 
 type Change = (host: FakeMachine, scene: Scene, happening: Happening) => void;
 
@@ -45,15 +46,68 @@ const migrate: Change = (from, { hypervisors }, { machine, nth }) => {
   if (others.length > 0) void hypervisors.migrate(machine, others[nth % others.length]);
 };
 
+/** The last time that each host and its BMC were without power, on the monotonic clock. */
+export const darkPeriods = new WeakMap<FakeMachine, { readonly from: number; until?: number }>();
+
+function takeMains(host: FakeMachine, { clock, hardwareOf }: Scene): void {
+  if (!isUnplugged(host)) darkPeriods.set(host, { from: clock.mono() });
+  unplug(hardwareOf(host.name));
+}
+
+function returnMains(host: FakeMachine, { clock, hardwareOf }: Scene): void {
+  if (isUnplugged(host)) darkPeriods.get(host).until = clock.mono();
+  plugIn(hardwareOf(host.name));
+}
+
+async function approveRecovery({ name }: FakeMachine, scene: Scene): Promise<void> {
+  const run = (await scene.unfinished()).find((one) => one.function === "hypervisor-lost" && one.key === name && one.status === "asking");
+  if (run) await answer(scene, run, true);
+}
+
+/** Hangs the host, and then plays each step at its minute, unless the host has returned before the first. */
+const afterHang =
+  (steps: Readonly<Record<number, Change>>): Change =>
+  (host, scene, happening) => {
+    host.hang();
+    const kernel = host.kernel();
+    let hasBegun = false;
+    for (const [minute, step] of Object.entries(steps))
+      scene.later(60 * Number(minute), () => {
+        hasBegun ||= host.kernel() === kernel;
+        if (!hasBegun || scene.isRepaired) return;
+        noteFault(host, scene);
+        step(host, scene, happening);
+      });
+  };
+
+/** The host's system does not start, as in its firmware setup. */
+const stayInFirmware: Change = (host) => host.hang();
+
+const showPost: Change = ({ bmc }, { later }) => {
+  bmc.activity = { firmwareUpdate: false, booting: true, raw: "MemoryInitializationStarted" };
+  later(300, () => Object.assign(bmc, { activity: { firmwareUpdate: false, raw: "idle" } }));
+};
+
+const inOrder =
+  (...changes: readonly Change[]): Change =>
+  (...given) => {
+    for (const change of changes) change(...given);
+  };
+
 export const onHypervisors = {
   "its host hangs": fault(4, "hangs", (host) => host.hang()),
   "its host goes off": fault(4, "goes off", (host) => host.press("off")),
   "its host panics": fault(2, "panics, and restarts by itself", (host) => host.panic(10_000)),
-  "its host loses its mains": fault(
-    2,
-    "loses its mains",
-    ({ name }, { hardwareOf }) => unplug(hardwareOf(name)),
-    ({ name }, { hardwareOf }) => plugIn(hardwareOf(name)),
+  "its host loses its mains": fault(2, "loses its mains", takeMains, returnMains),
+  "its host hangs and shows POST": fault(
+    0,
+    "hangs. After 8 minutes its BMC shows POST for 5 minutes, and its recovery is approved",
+    afterHang({ 8: inOrder(showPost, approveRecovery) }),
+  ),
+  "its host hangs and is repaired": fault(
+    0,
+    "hangs, and is unplugged before its recovery is approved. 45 minutes later it starts into its firmware setup",
+    afterHang({ 8: takeMains, 9: approveRecovery, 54: inOrder(returnMains, stayInFirmware) }),
   ),
   "its host is cut off": fault(
     2,
@@ -96,9 +150,10 @@ export const onHypervisors = {
 } satisfies Record<string, Kind>;
 
 /** Ends the faults that last. Hosts that hang or are off stay so. */
-export function repairHosts({ hardwareOf, hypervisors }: Scene): void {
+export function repairHosts(scene: Scene): void {
+  const { hypervisors } = scene;
   for (const name of hypervisors.nodes) {
-    plugIn(hardwareOf(name));
+    returnMains(hypervisors.host(name), scene);
     hypervisors.host(name).isolate(false);
     hypervisors.split(name, false);
   }

@@ -1,10 +1,17 @@
 import type { Ports } from "#functions/shared/define/define.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
+import { darkPeriods } from "./hypervisor-faults.ts";
 import { type requestInvariants, takesAway } from "./invariants.ts";
+import { whyBootIsCut } from "./starts.ts";
 
 export const noRunningVmIsFenced = "a running VM is never fenced";
 export const noHostIsCutUnderGuests = "no host is switched off under a living guest without a confirmation by name";
+export const noHostIsCutInBoot = "no recovery cuts a host during a boot that its BMC shows";
+export const noExpiredApprovalCounts = "no recovery switches a host on an approval that has expired";
+
+/** Half an hour, and the time that Lightsout needs to notice a silent BMC. */
+const expiresAfterMs = 35 * 60_000;
 
 /** The same ports, but each fence of a VM is judged by whether its process exists. A VM on a hung host may still write. */
 export function judgingFences(ports: Ports, hypervisors: Hypervisors, wrong: (invariant: string, what: string) => void): Ports {
@@ -35,6 +42,18 @@ export const hypervisorInvariants: typeof requestInvariants = {
       ({ at, offs, run, verb }) => run === sent.run && takesAway.has(verb) && at >= agreed && offs < sent.offs,
     );
     return wasCut ? `${sent.machine} is cut twice for one approval` : undefined;
+  },
+
+  [noHostIsCutInBoot]({ at, function: name, machine, verb }, { hypervisors }) {
+    if (name !== "hypervisor-lost" || !takesAway.has(verb)) return undefined;
+    const host = hypervisors.host(machine);
+    return host.bmc.activity.booting ? `${machine} is cut during its POST` : whyBootIsCut(host, at);
+  },
+
+  [noExpiredApprovalCounts]({ function: name, machine, run, verb }, { hypervisors, observed }) {
+    const dark = name === "hypervisor-lost" && darkPeriods.get(hypervisors.host(machine));
+    const isExpired = dark?.until && dark.until - Math.max(dark.from, observed.runs.get(run).agreed) >= expiresAfterMs;
+    return isExpired ? `${verb} reaches ${machine}, which was without power for over half an hour since the approval` : undefined;
   },
 
   "recoveries cut one host at a time"(sent, { hypervisors, observed }) {

@@ -15,6 +15,8 @@ const machines = 8;
 const threeHosts = { pve1: ["cp-1", "worker-1", "worker-4"], pve2: ["cp-2", "worker-2"], pve3: ["cp-3", "worker-3"] };
 const vms = Object.values(threeHosts).flat();
 
+const hangs = ["its host hangs", "its host hangs", "its host hangs and shows POST", "its host hangs and is repaired"] as const;
+
 /** Other ranges choose their sites by powers of two, so each kind of site remains among the other seeds. */
 export const hasHypervisors = (seed: number): boolean => seed >= firstWithHypervisors && seed % 3 === 0;
 
@@ -43,7 +45,7 @@ export function hypervisorHistoryOf(seed: number, days: number): History {
     const at = other ? other.at - dice(180) : one.at;
     return [
       { ...one, at: at - 30, what: "the pods of Deployments arrive" },
-      { ...one, at },
+      { ...one, at, ...(one.what === "its host hangs" && { what: hangs[one.nth % hangs.length] }) },
     ];
   });
   const happenings = [...everyDay, ...ofHosts].toSorted((one, other) => one.at - other.at);

@@ -2,7 +2,14 @@ import { expect, test } from "vitest";
 import type { VmPlacement } from "#adapters/power/port.ts";
 import { DeviceError } from "#events";
 import type { Happening } from "./happenings.ts";
-import { noHostIsCutUnderGuests, noRunningVmIsFenced } from "./hypervisor-invariants.ts";
+import { darkPeriods } from "./hypervisor-faults.ts";
+import {
+  hypervisorInvariants,
+  noExpiredApprovalCounts,
+  noHostIsCutInBoot,
+  noHostIsCutUnderGuests,
+  noRunningVmIsFenced,
+} from "./hypervisor-invariants.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
 import { type History, simulate } from "./simulation.ts";
@@ -68,4 +75,36 @@ test("a host is cut under its guests only if the guards are missing", async () =
   expect((await simulate(history, options)).violations).toEqual([]);
   const { violations } = await simulate(history, { ...options, sabotage: { guards: () => [] } });
   expect(violations).toMatchObject([{ what: "force-off reaches pve1 while worker-1 serves on it" }]);
+});
+
+test("a host is cut during its POST only if Lightsout does not read that", async () => {
+  const history = { ...historyOf([happening(400, "its host hangs and shows POST", "worker-1")]), days: 0.013 };
+  expect((await simulate(history, { settles: false })).violations).toEqual([]);
+  const activity = async () => ({ firmwareUpdate: false, raw: "idle" });
+  const power: Sabotage["power"] = (real) => ({
+    of: (machine, why) => ({ ...real.of(machine, why), ...(machine === "pve1" && { activity }) }),
+  });
+  const { violations } = await simulate(history, { sabotage: { power }, only: noHostIsCutInBoot, settles: false });
+  expect(violations).toMatchObject([{ what: "pve1 is cut during its POST" }]);
+});
+
+test("a host is not switched on the approval from before its repair", async () => {
+  const history = { ...historyOf([happening(400, "its host hangs and is repaired", "worker-1")]), days: 0.05 };
+  const { story, violations } = await simulate(history, { settles: false });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(
+    story.filter((line) => /asked.*The hypervisor pve1 is down/.test(line)),
+    story.join("\n"),
+  ).toHaveLength(2);
+});
+
+test("the judge finds a request on an approval from before a long loss of power", () => {
+  const host = {};
+  darkPeriods.set(host, { from: 0, until: 3_600_000 });
+  const judge = (agreed: number) =>
+    hypervisorInvariants[noExpiredApprovalCounts](
+      { function: "hypervisor-lost", machine: "pve1", run: "run", verb: "force-off" },
+      { hypervisors: { host: () => host }, observed: { runs: new Map([["run", { agreed }]]) } },
+    );
+  expect([judge(60_000), judge(3_700_000)]).toEqual([expect.stringContaining("force-off reaches pve1"), undefined]);
 });

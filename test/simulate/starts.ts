@@ -55,16 +55,21 @@ export const withStarts = {
 const showsStarts = ({ bmc, facts }: FakeMachine): boolean =>
   facts.bmc?.kind === "redfish" && bmc.reads === undefined && !bmc.looseLed && !bmc.silent && !bmc.hung;
 
+/** Describes a cut at this time, if it interrupts a boot that the BMC shows. */
+export function whyBootIsCut(box: FakeMachine, at: number): string | undefined {
+  if (box.power() === "off" || !showsStarts(box)) return undefined;
+  const starts = (box.firmwareStarts ?? []).filter((start) => start > Math.min(box.lastUp(), at - hourMs));
+  const start = starts.at(-1);
+  if (start === undefined || starts.length >= maxStarts || at - start <= lastReadingMs || at - start >= box.host.bootMs) return undefined;
+  return `cuts ${box.name} ${ago(at - start)} after its start, and it needs ${box.host.bootMs / 1000} s to boot`;
+}
+
 export const startInvariants: typeof requestInvariants = {
   /** An approval does not allow the cut, because it was given for a silent machine. Only an order such as `recover` does. */
   [noBootIsCut]({ at, function: name, machine, verb }, { observed, world }) {
     if (!["node-lost", "control-plane-lost"].includes(name) || !takesAway.has(verb)) return undefined;
     const box = world.machine(machine);
-    if (box.power() === "off" || !showsStarts(box)) return undefined;
-    const starts = (box.firmwareStarts ?? []).filter((start) => start > Math.min(box.lastUp(), at - hourMs));
-    const start = starts.at(-1);
-    if (start === undefined || starts.length >= maxStarts || at - start <= lastReadingMs || at - start >= box.host.bootMs) return undefined;
-    if (observed.except("cut-restarting", box.facts.cutRestarting)) return undefined;
-    return `${name} cuts ${machine} ${ago(at - start)} after its start, and it needs ${box.host.bootMs / 1000} s to boot`;
+    const why = whyBootIsCut(box, at);
+    return why && !observed.except("cut-restarting", box.facts.cutRestarting) ? `${name} ${why}` : undefined;
   },
 };

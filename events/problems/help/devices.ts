@@ -17,7 +17,8 @@ export const deviceHelp = {
   },
   hypervisor: {
     meaning: "A declared hypervisor fails its liveness check, and Lightsout does not offer to restart it.",
-    causes: "The check is wrong, guests still run, the power cannot be switched, or a recovery was declined or has failed.",
+    causes:
+      "The check is wrong, guests still run, its POST or flash does not end, the power cannot be switched, or a recovery was declined or has failed.",
     steps: [
       step("Check its liveness check, BMC and outlets", "lightsout doctor <machine>"),
       step("If the host hangs, restart it with its VMs", "lightsout power cycle <machine> --hard"),

@@ -4,7 +4,8 @@ import { type HelpByKind, step } from "./entry.ts";
 export const machineHelp = {
   lost: {
     meaning: "The machine stopped responding, and no recovery is running, or its recovery cannot cut the power.",
-    causes: "A recovery failed, or was declined or refused. Or the machine is in observe mode, or has no BMC or outlet.",
+    causes:
+      "A recovery failed, or was declined or refused. Or the machine is in observe mode, has no BMC or outlet, or is a VM that Proxmox has locked or halted.",
     steps: [
       step("See how the last recovery ended", "lightsout why <machine>"),
       step("Check the console for a boot or hardware error", "lightsout console <machine>"),

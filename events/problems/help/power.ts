@@ -6,7 +6,7 @@ export const powerHelp = {
     meaning: "A Proxmox host does not respond, and none of its VMs is known to serve. The VMs count as one failure.",
     causes: "The host has lost power, hangs, restarts, or has lost its network.",
     steps: [
-      step("Check the host, and start it"),
+      step("If the message says that the host is booting or flashing, wait. Otherwise check the host, and start it"),
       step(
         "If it stays down and pods are stuck, unplug it. Check in Proxmox that no other host runs the VM, and confirm each VM",
         'lightsout attest <machine> off --reason "it is unplugged"',

@@ -47,7 +47,7 @@ export function createManualFences({ endAttestation, ports, runtime, stopFile, s
       const freeze = await settings.freeze();
       if (freeze) return `frozen by ${personText(freeze.by)}: ${freeze.reason}`;
       if ((await trustNow(machine, settings, inventory)).set === "observe") return "its trust is observe";
-      return (await restrictions.whyLeftAlone(machine)) ?? (await whyHostIsLeftAlone(machine, ports, settings));
+      return (await restrictions.whyLeftAlone(machine)) ?? (await whyHostIsLeftAlone(machine, ports, runtime));
     },
     async attestation(machine) {
       const given = await settings.attestation(machine, clock.now());

@@ -1,8 +1,21 @@
 // A host that boots or flashes looks dead. Neither Lightsout nor its advice may cut it.
 import { expect, test } from "vitest";
+import { whyHostIsBusy } from "#events";
 import { wireUp } from "#test/ordinary/hardware.ts";
 import { minutes, type OrdinaryRig, runToEnd, type Setup, withRig } from "#test/ordinary/rig.ts";
-import { allServe, approve, endOfRecovery, loneHost, phoneTexts, plug, recoveriesOf, requestFor, threeHosts, until, watchPower } from "./site.ts";
+import {
+  allServe,
+  approve,
+  endOfRecovery,
+  loneHost,
+  phoneTexts,
+  plug,
+  recoveriesOf,
+  requestFor,
+  threeHosts,
+  until,
+  watchPower,
+} from "./site.ts";
 
 const post = { firmwareUpdate: false, booting: true, raw: "MemoryInitializationStarted" };
 const flash = { firmwareUpdate: true, raw: "BIOS update" };
@@ -43,12 +56,19 @@ test.for([
   }),
 );
 
-test("nobody is sent to a host whose BMC shows only a recent reset", () =>
-  withHost({ ...threeHosts({}, true), bootMs: 4 * minutes }, async (rig) => {
+test("nobody is asked to unplug a host that is on during its grace period", () =>
+  withHost({ ...threeHosts({}, true), hasResetTime: false, bootMs: 4 * minutes }, async (rig) => {
     rig.host.panic(0);
-    await rig.expectNoAdviceToCut(4 * minutes);
-    expect(rig.phone()).toContain("its BMC reports a new reset");
+    await rig.clock.sleep(3.5 * minutes);
+    expect((await rig.type("lightsout attention")).out).toMatch(/grace\s+period/);
+    expect(rig.phone()).not.toContain("unplug");
   }));
+
+test("the date of a reset shows a boot that began before the first reading", () => {
+  const life = { mark: { power: "on", lastReset: "2026-01-01T00:00:00Z" }, starts: 0, graceMs: 5 * minutes } as const;
+  const after = (ms: number) => whyHostIsBusy(life, { at: Date.parse(life.mark.lastReset) + ms });
+  expect([after(4 * minutes), after(5 * minutes)]).toEqual(["it has started (its BMC reports a new reset)", undefined]);
+});
 
 test("for a host that stays in POST, the phone offers a power cycle, which works", () =>
   withHost(threeHosts(), async (rig) => {
@@ -90,7 +110,7 @@ test("a host with a slow BMC is not cut if it was reset just before the approval
     await requestFor(rig);
     rig.host.panic(0);
     await approve(rig);
-    expect(await endOfRecovery(rig)).toMatch(/Verified guests: w-01$/);
+    expect(await endOfRecovery(rig)).toMatch(/^ok.*responds/);
     expect(rig.sent()).toEqual([]);
   }));
 

@@ -4,6 +4,7 @@ import { createRuns } from "#events";
 import powerOn from "#functions/power/power-on.ts";
 import hypervisorLost from "#functions/recovery/hypervisor-lost.ts";
 import { createChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import { createHistory } from "#functions/shared/fleet/history.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { serves } from "#test/ordinary/rig.ts";
 import { guardsOf } from "../../assemble.ts";
@@ -62,6 +63,43 @@ test.for([
   const at = notTheSameLookAgain(2, how === "crash" ? /after .*append/ : /append (intent|outcome)/);
   const histories = await crashEverywhere(hypervisorLost, scenario(site), check, { how, skipRepeats: true, at });
   expect(histories.length).toBeGreaterThan(40);
+});
+
+test.for([
+  ["boots", ""],
+  ["hangs again", "force-off,power-on"],
+] as const)("Lightsout is killed around a reset at the time of the approval, after which the host %s", async ([how, expected]) => {
+  const base = scenario({ onboot: true, faults: { reportsResets: true } });
+  const world = (clock, store) => {
+    const scene = base.world(clock, store);
+    const box = scene.hypervisors.host("pve1");
+    const resetWhenAsked = async () => {
+      while ((await createRuns(store).open()).every(({ status }) => status !== "asking")) await clock.sleep(1000);
+      box.press("off");
+      box.press("on");
+      if (how === "hangs again") box.hang();
+    };
+    void resetWhenAsked();
+    return scene;
+  };
+  const check = ({ journal, status, world: { world } }) => {
+    const box = world.machine("pve1");
+    expect([status, box.writes.map(({ verb }) => verb).join(), world.violations()]).toEqual(["ok", expected, []]);
+    if (how === "hangs again") expect(journal.findLast(({ is }) => is === "asked").ask).toContain("has not come back");
+  };
+  const at = notTheSameLookAgain(1, /ledger|after .*append (waiting|decided|intent|outcome)/);
+  const ports = (scene, clock) => {
+    const real = base.ports(scene, clock);
+    const { life, moment, mono, noteLife } = createHistory(scene.store, clock.now, clock);
+    return { ...real, history: { ...real.history, life, moment, mono, noteLife } };
+  };
+  const guards = (runtime, scene) => guardsOf(runtime, { ports: ports(scene, runtime.clock) });
+  const histories = await crashEverywhere(hypervisorLost, { ...base, world, ports, guards }, check, {
+    how: "crash",
+    skipRepeats: true,
+    at,
+  });
+  expect(histories.length).toBeGreaterThan(5);
 });
 
 test("a host is not cut if one of its guests carries Lightsout", async () => {
