@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Fact } from "#events";
 import { minutes, onCall, withRig } from "#test/ordinary/rig.ts";
-import { allServe, approve, threeHosts, until, watchPower } from "./site.ts";
+import { allServe, requestFor, threeHosts, until, watchPower } from "./site.ts";
 
 const precedesPowerOff = (fact: Fact): boolean => fact.is === "done" && fact.step.endsWith("note which other nodes serve");
 
@@ -36,14 +36,19 @@ test("if Proxmox misses a reading in every fence, the sixth fence waits, notifie
 });
 
 test("an Off that lapses because the host is powered on uses only one round", () => {
-  const facts: Fact[] = [];
-  return withRig({ ...threeHosts(), onFact: (fact) => facts.push(fact) }, async (rig) => {
-    facts.length = 0;
+  let onRound = (): void => undefined;
+  return withRig({ ...threeHosts(), onFact: (fact) => precedesPowerOff(fact) && onRound() }, async (rig) => {
     const pve1 = rig.hypervisors.host("pve1");
+    let rounds = 0;
+    onRound = () => {
+      rounds += 1;
+      pve1.press("on");
+    };
     pve1.hang();
     pve1.host.bootMs = 5 * minutes;
-    await approve(rig);
-    await rig.clock.sleep(2 * minutes);
-    expect(facts.filter(precedesPowerOff)).toHaveLength(1);
+    await requestFor(rig);
+    pve1.press("off");
+    await rig.clock.sleep(3 * minutes);
+    expect(rounds).toBe(1);
   });
 });
