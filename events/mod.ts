@@ -91,6 +91,7 @@ export {
   type BmcAlerts,
   type BmcIdentity,
   type Disproof,
+  endOfSilence,
   freshLeaseMs,
   hostLabel,
   isDistrusted,
@@ -123,9 +124,9 @@ export {
   type Life,
   type LifeMark,
   mayBeBooting,
-  mayBeUnderRepair,
   possibleBoot,
   startTexts,
+  whyUnderRepair,
 } from "./observed/start-signs.ts";
 export { approvalCommand } from "./problems/approval-command.ts";
 export {

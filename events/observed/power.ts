@@ -56,6 +56,8 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC cannot be read: since when, and the current cause. */
   readonly silent?: PowerFailure & { readonly since: string };
+  /** The last silence that lasted for `longSilenceMs` (ISO 8601). */
+  readonly longSilence?: { readonly since: string; readonly endedAt: string };
   /** The host on which a VM was last seen. The VM may have moved, so this never justifies a fence. */
   readonly host?: SeenHost;
   /** The last silence of a VM's host: the host's id, when it was noticed, and when the VM could be read again (ISO 8601). */
@@ -70,6 +72,15 @@ export interface PowerSeen {
    */
   readonly bmc?: { readonly at: string; readonly from?: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
+
+/** If a BMC or an outlet is silent for this long, somebody may have begun to repair its machine. */
+export const longSilenceMs = 30 * 60_000;
+
+/** What to store when a device answers again. */
+export const endOfSilence = ({ silent }: Partial<PowerSeen> = {}, now: number): Pick<PowerSeen, "longSilence"> =>
+  silent && now - Date.parse(silent.since) >= longSilenceMs
+    ? { longSilence: { since: silent.since, endedAt: new Date(now).toISOString() } }
+    : {};
 
 /** The last host of a VM for which nothing answers. A host that answers with an error is running. */
 export const silentHostOf = (seen: PowerSeen | undefined): SeenHost | undefined =>

@@ -1,6 +1,7 @@
 // Signs that a lost machine has started again. They can only delay a power cut: without a record, the ordinary grace period applies.
 import { isSameJson } from "../util/json.ts";
 import { type Dated, elapsedBetween, minJumpMs } from "../util/uptime.ts";
+import { longSilenceMs } from "./power.ts";
 
 /** What was read of a lost machine. A value that was not read is absent. */
 export interface LifeMark {
@@ -38,8 +39,8 @@ const kinds: Readonly<Record<StartSign, SignKind>> = {
 type Streak = Dated & { readonly sign: StartSign; readonly count: number };
 type Streaks = Readonly<Partial<Record<SignKind, Streak>>>;
 
-/** What a reader has found out about the last silence of the BMC. A short one may be `harmless`. The other values are about a long one. */
-export type GapFinding = "harmless" | "start" | "no-start";
+/** What a reader has found out about the last silence of the BMC: it was short and `harmless`, or it hid a `start`. */
+export type GapFinding = "harmless" | "start";
 
 /** What a machine has done since it was lost. */
 export interface Life {
@@ -58,6 +59,11 @@ export interface Life {
   readonly silentSince?: Dated;
   /** The BMC was silent for long enough for somebody to begin a repair. `hasStarted` covers that silence and the time after it. */
   readonly longSilence?: { readonly since: number; readonly hasStarted?: boolean };
+  /**
+   * A notification has sent a person to the machine. `since` is that time, or the beginning of the BMC's silence then. `startedAt` is when
+   * the last start since then was proven.
+   */
+  readonly visit?: { readonly since: number; readonly startedAt?: number };
   /** The machine's grace period at the last change, for a writer that does not know it. */
   readonly graceMs: number;
 }
@@ -66,7 +72,6 @@ export type LifeReading = Pick<Life, "graceMs" | "mark"> & { readonly loss: stri
 
 /** The start that shows a boot loop, or a BMC that lies. Another grace period would not end either. */
 const loopStarts = 5;
-const longSilenceMs = 30 * 60_000;
 
 function signOfStart(before: LifeMark, read: LifeMark, gap: GapFinding | undefined): StartSign | undefined {
   const hasChanged = (key: keyof LifeMark): boolean => before[key] !== undefined && read[key] !== undefined && before[key] !== read[key];
@@ -96,16 +101,20 @@ export function nextLife(life: Life | undefined, { gap, graceMs, loss, mark: rea
   const { lastReset: _, ...withoutReset } = before.mark;
   const mark = { ...(sign === "power" ? withoutReset : before.mark), ...read };
   const longSilence = elapsedBetween(silentSince, now) >= longSilenceMs ? { since: silentSince.at } : before.longSilence;
-  const isProven = sign === "power" || sign === "last-reset" || gap === "start";
-  const hasStarted = isProven || (longSilence?.hasStarted ?? (gap === "no-start" ? false : undefined));
+  const starts = sign && afterSign(before, sign, { graceMs, mark }, now);
+  // Each new start needs its own approval, except in a boot loop, where no approval would last long enough.
+  const isNewStart = sign && kinds[sign] === "proven" && (starts?.streaks?.proven?.count ?? 0) < loopStarts;
+  const hasStarted = (sign && kinds[sign] === "proven") || gap === "start" || read.activity?.code === "bmc-booting";
+  const visit = before.visit && hasStarted && { ...before.visit, startedAt: isNewStart ? now.at : (before.visit.startedAt ?? now.at) };
   const next: Life = {
     ...kept,
     ...(loss !== undefined && { loss }),
     mark,
-    ...(sign && afterSign(before, sign, { graceMs, mark }, now)),
+    ...starts,
+    ...(visit && { visit }),
     ...(mark.signs === "alive" && { aliveSince }),
     ...(mark.power === "silent" && { silentSince }),
-    ...(longSilence && { longSilence: { ...longSilence, ...(hasStarted !== undefined && { hasStarted }) } }),
+    ...(longSilence && { longSilence: { ...longSilence, ...(hasStarted && { hasStarted }) } }),
   };
   return life && isSameJson(next, life) ? life : { ...next, graceMs };
 }
@@ -153,9 +162,13 @@ export function possibleBoot(life: Life | undefined, graceMs: number, now: Dated
 export const mayBeBooting = (life: Life | undefined, graceMs: number, now: Dated): number | undefined =>
   possibleBoot(life, graceMs, now)?.until;
 
-/** Whether the machine is on, and a start during or after a long silence of its BMC has not been ruled out. */
-export const mayBeUnderRepair = (life: Life | undefined): boolean =>
-  life?.longSilence !== undefined && life.longSilence.hasStarted !== false && life.mark.power === "on";
+/** Why somebody may be working on a machine that is on, such as in its firmware setup; `undefined` if nothing suggests that. */
+export function whyUnderRepair(life: Life | undefined): string | undefined {
+  if (life?.mark.power !== "on") return undefined;
+  const startedAt = life.visit?.startedAt;
+  if (startedAt !== undefined) return `it was started after an operator was sent to it (noticed at ${new Date(startedAt).toISOString()})`;
+  return life.longSilence && "it may have been started during a long silence of its BMC or outlet";
+}
 
 /** What each sign says about the machine, to follow "it". */
 export const startTexts: Readonly<Record<StartSign, string>> = {

@@ -145,6 +145,8 @@ export type Fact =
       readonly step: string;
       readonly result?: Json;
       readonly position?: number;
+      /** For an act that was left undone: the last response or error of its device. */
+      readonly seen?: string;
       readonly timedOut?: true;
       readonly masked?: true;
       readonly effect?: "change" | "event" | "end";

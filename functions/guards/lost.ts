@@ -70,7 +70,7 @@ const gateMs = 700;
 /**
  * Fences only a machine that is still unresponsive, and that Lightsout itself saw healthy and then failing. The recovery is refused if the
  * Node is Ready again, and waits if the machine shows a sign of life or has no open incident. Asks for approval if the machine failed while
- * Lightsout was not watching, or was started after a long silence of its BMC.
+ * Lightsout was not watching, if its BMC was silent for 30 minutes, or if it was started after an operator was sent to it.
  * A machine that starts again gets a new grace period, also while the Kubernetes API is down, and any
  * approval request for its power cycle is withdrawn. The fifth start in a row no longer delays the recovery.
  */

@@ -48,6 +48,10 @@ export interface Story {
   readonly looks?: number;
   /** Leaves out the points before the first one with such a label, and repeats none more than `looks` times. */
   readonly from?: RegExp;
+  /** Leaves out the points with other labels. */
+  readonly only?: RegExp;
+  /** Further checks of each history. */
+  readonly verify?: (history: History<Scene>, where: string) => void;
   /** What may be sent at most. */
   readonly off: number;
   readonly on: number;
@@ -68,18 +72,20 @@ export function tellEverywhere(
     test(`${story.spec.id}${story.where ? ` ${story.where}` : ""}, ${device} BMC, worker ${how === "crash" ? "killed" : "stopped"} at every point: at most once, and everything left behind is reported`, async () => {
       const histories = await everywhere(story, devices[device], how);
       expect(histories[0]?.status).toBe(unhit);
-      expect(histories.length).toBeGreaterThan(20);
+      expect(histories.length).toBeGreaterThan(story.only ? 5 : 20);
       // A device that took a request and did nothing is asked once more, when it was seen that nothing had happened.
       for (const history of histories) await check(story, history, device === "deaf" ? 1 : 0);
+      for (const history of histories) story.verify?.(history, `hit ${history.hit?.label}`);
     });
   }
 }
 
 async function everywhere(
-  { spec, data, etcd = false, stored, evidence, facts, prepare, meanwhile, looks, from }: Story,
+  { spec, data, etcd = false, stored, evidence, facts, prepare, meanwhile, looks, from, only = /./ }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
+  const isChosen = from ? startingAt(from, notTheSameLookAgain(looks, /waiting/)) : notTheSameLookAgain(looks);
   return crashEverywhere<Scene>(
     spec,
     {
@@ -108,7 +114,7 @@ async function everywhere(
       ...(meanwhile && { meanwhile }),
     },
     () => undefined,
-    { how, skipRepeats: true, at: from ? startingAt(from, notTheSameLookAgain(looks, /waiting/)) : notTheSameLookAgain(looks) },
+    { how, skipRepeats: true, at: (point) => isChosen(point) && only.test(point.label) },
   );
 }
 

@@ -40,13 +40,13 @@ test("a BMC that returns is not reported as silent while the recovery has yet to
   expect(messages).not.toContain("waiting for a BMC");
 });
 
-test("a hung machine is recovered when its BMC answers again after 40 minutes", () =>
+test("a hung machine is recovered when its BMC answers again after 25 minutes", () =>
   withRig({}, async (rig) => {
     const { box, clock } = rig;
     const writes = recordWrites(rig);
     box.bmc.silent = true;
     box.hang();
-    await clock.sleep(40 * minutes);
+    await clock.sleep(25 * minutes);
     box.bmc.silent = false;
     await clock.sleep(15 * minutes);
     expect(writes().filter((verb) => verb !== "power-off")).toEqual(["force-off", "power-on"]);

@@ -113,6 +113,7 @@ export const entry = component<Titled<Entry>>()(
         step,
         result: json.exactOptional(),
         position: position.exactOptional(),
+        seen: z.string().exactOptional().describe("for an action that was left undone: the last response or error of its device"),
         timedOut: z.literal(true).exactOptional(),
         effect: z.enum(["change", "event", "end"]).exactOptional().describe("the step made a change, sent an event, or called the run off"),
         masked: z.literal(true).exactOptional().describe("the result has placeholders instead of secrets"),

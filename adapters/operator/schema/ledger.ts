@@ -64,7 +64,11 @@ const life = z
     longSilence: z
       .strictObject({ since: z.number(), hasStarted: z.boolean().exactOptional() })
       .exactOptional()
-      .describe("its BMC was silent for 30 minutes; if the machine has started since, its recovery needs approval"),
+      .describe("its BMC was silent for 30 minutes, so forcing the machine off needs approval"),
+    visit: z
+      .strictObject({ since: z.number(), startedAt: z.number().exactOptional() })
+      .exactOptional()
+      .describe("a notification has sent a person to the machine; if it has started since, forcing it off needs approval"),
     graceMs: z.number(),
   })
   .describe("what the machine did while it was last unresponsive; times are Unix time in milliseconds");

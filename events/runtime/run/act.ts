@@ -55,15 +55,17 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if (last?.result === "cannot-tell" && act.verb === "power-on" && mayStall(context, act)) {
       // The machine's return or its BMC will show the outcome. A parked run would leave the taint on a machine that is back.
       const seen = await observeUntilKnown(context, step, { ...act, before: act.observe }, times);
-      if (seen) await outcome(context, last, seen, seen.is === "done");
+      await outcome(context, last, seen, seen.is === "done");
       continue;
     }
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
     if (tried >= attempts && last && act.refusal) throw await act.refusal(last.seen);
     if (tried >= attempts)
       return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
-    const obstacle = await attempt(context, step, act, times);
-    if (obstacle === "unobservable") return skipAct(context, step, act);
+    const before = await observeUntilKnown(context, step, act, times);
+    context.control.boundary();
+    if (before.is === "cannot-tell") return skipAct(context, step, act, before);
+    const obstacle = await attempt(context, step, act, times, before);
     if (obstacle === "late" && !mayStall(context, act) && uncountedMs(context, step) > lateForMs) {
       const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${latest(context, step, "outcome")?.seen}`;
       return act.within === undefined && !act.mayFail ? park(context, step, late) : skipAct(context, step, act);
@@ -74,14 +76,16 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
 function leftUndone(context: RunContext, step: string, { mayFail }: Act): ActOutcome {
   const last = latest(context, step, "outcome");
   const hasFailed = mayFail && last?.result === "not-done" && last.sent !== false;
-  if (last?.result === "cannot-tell")
-    return { result: "left-undone", seen: "it was sent, but could not be confirmed", isUnconfirmed: true };
-  return { result: "left-undone", seen: "it was not done or could not be confirmed in time", ...(hasFailed && { failure: last.seen }) };
+  const isUnconfirmed = last?.result === "cannot-tell";
+  const what = isUnconfirmed ? "it was sent, but could not be confirmed" : "it was not done or could not be confirmed in time";
+  const seen = [what, latest(context, step, "done")?.seen].filter(Boolean).join(": ");
+  return { result: "left-undone", seen, ...(isUnconfirmed && { isUnconfirmed }), ...(hasFailed && { failure: last.seen }) };
 }
 
 /** Continues the run without the act. This is recorded, so that a resumed run does not perform the act later. */
-async function skipAct(context: RunContext, step: string, act: Act): Promise<ActOutcome> {
-  await context.journal.append({ is: "done", step, result: leftUndoneResult });
+async function skipAct(context: RunContext, step: string, act: Act, unreadable?: Observation): Promise<ActOutcome> {
+  const seen = [latest(context, step, "outcome")?.seen, unreadable?.seen].filter(Boolean).join("; then ");
+  await context.journal.append({ is: "done", step, result: leftUndoneResult, seen });
   return leftUndone(context, step, act);
 }
 
@@ -135,11 +139,8 @@ function resultOf(outcome: Outcome): ActOutcome {
   return { result: outcome.result === "already" ? "already" : "done", seen: outcome.seen, ...(code && { code }) };
 }
 
-async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | Performed["unsent"]> {
+async function attempt(context: RunContext, step: string, act: Act, times: Times, before: Observation): Promise<Performed["unsent"]> {
   const { clock } = context.runtime;
-  const before = await observeUntilKnown(context, step, act, times);
-  context.control.boundary();
-  if (!before) return "unobservable";
   if (before.is === "not-done") refuseIfUnanswered(context, act);
   const observedAt = clock.mono();
   const verdicts = await judge(context, step, act, before);

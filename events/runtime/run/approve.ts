@@ -15,6 +15,7 @@ import type { RunContext, RuntimeContext } from "../context.ts";
 import { type BuiltinApproval, isResolution, type Needless, neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { isUnlisted } from "../unlisted-people.ts";
+import { sinceExpiry } from "./expiry.ts";
 import { defaultLimitMs } from "./limits.ts";
 import { endIfNeedless } from "./restarted.ts";
 import type { StepMemory } from "./step-memory.ts";
@@ -121,7 +122,7 @@ type Answer = { readonly approve: boolean; readonly note?: string | undefined; r
 export async function decide(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { journal, runtime } = context;
   const digest = planDigest(question.plan);
-  const before = replayable(journal.entries).findLast(
+  const before = sinceExpiry(replayable(journal.entries)).findLast(
     (entry): entry is Entry & (Asked | Decided) =>
       (entry.is === "asked" || entry.is === "decided") && entry.step === step && entry.digest === digest,
   );

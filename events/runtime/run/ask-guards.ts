@@ -1,27 +1,26 @@
 import type { Act, ActIntent, Guard, Observation } from "../../runs/function.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../runs/interruptions.ts";
-import type { Entry, Verdict } from "../../runs/journal.ts";
-import { approvals, countRestarts, hasCut, isAttempt, openObligations } from "../../runs/journal-queries.ts";
+import type { Verdict } from "../../runs/journal.ts";
+import { countRestarts, hasCut, isAttempt, openObligations } from "../../runs/journal-queries.ts";
 import { needlessCode } from "../../runs/outcome.ts";
 import { switchesOn } from "../../runs/permit.ts";
 import { actText } from "../../runs/run-words.ts";
 import { standingOrderCode } from "../../state/ledger.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../util/errors.ts";
 import { ifAnswered } from "../../util/readings.ts";
-import { Approved } from "../approved.ts";
+import { approvedIn, asks, settled } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { BuiltinAct, BuiltinApproval } from "../needless.ts";
 import { outcomesOf, positionWithRetry } from "./act-journal.ts";
 import { decide, denialText, overtaken } from "./approve.ts";
+import { sinceExpiry, verdictAfterExpiry } from "./expiry.ts";
 import { unlessEnded } from "./limited-work.ts";
 import { defaultLimitMs } from "./limits.ts";
 import { askToRepeat, repeatOf } from "./repeats.ts";
 import { endIfNeedless } from "./restarted.ts";
 import { isOutage, pauseOf, probeOnce } from "./waits.ts";
 
-/** A guard's approval request is made in a step whose name is this prefix and the guard's name. */
-const asks = "ask: ";
 /** How soon a held-back act asks the guards again if nothing wakes it. The interval grows with the wait. */
 const recheckMs = 15_000;
 /** How long an operator has to answer a guard's approval request. */
@@ -33,23 +32,6 @@ export const previews = (guards: readonly Guard[]): readonly Guard[] =>
     if (!guard.reserves) return [guard];
     return guard.preview ? [{ name: guard.name, check: guard.preview, ...(guard.concerns && { concerns: guard.concerns }) }] : [];
   });
-
-/** The key under which an operator's approval of one item is stored, for the guard that asked about the item. */
-const agreedTo = (guard: string, thing: string): string => `${guard}: ${thing}`;
-
-/**
- * Stands for every item of a guard. An interrupted run only brings its machine back, so a guard that was approved before must not ask again
- * just because this revision words its request differently.
- */
-const anyWording = "*";
-
-/** Turns a guard's `ask` into `allow` if an operator has already approved, in this run, every item that the guard asks about. */
-function settled(verdict: Verdict, approved: ReadonlyMap<string, number>): Verdict {
-  const { about, guard, reason, says } = verdict;
-  const isAgreed = (thing: string) => approved.has(agreedTo(guard, thing));
-  if (says !== "ask" || !(isAgreed(anyWording) || (about ?? [reason]).every(isAgreed))) return verdict;
-  return { guard, says: "allow", reason: `${reason}; approved by an operator` };
-}
 
 /** The verdict of a guard that has thrown: `wait`, or `refuse` if waiting cannot help. */
 export function verdictOfError(guard: string, error: unknown): Verdict {
@@ -104,15 +86,16 @@ export async function askGuards(guards: readonly Guard[], intent: ActIntent, lef
 export async function judge(
   context: RunContext,
   step: string,
-  act: Pick<BuiltinAct, "machine" | "verb" | "whyNotAsk">,
+  act: Pick<BuiltinAct, "machine" | "verb"> & Partial<BuiltinAct>,
   observed: Observation,
 ): Promise<readonly Verdict[] | undefined> {
   const { journal, runtime, control, spec } = context;
   control.boundary();
   await endIfNeedless(context);
   const repeat = await repeatOf(context);
+  const expired = verdictAfterExpiry(journal.entries, act.verb, observed);
   // Nothing is reserved for a restart that still needs a person's approval.
-  const guards = repeat ? previews(runtime.guards) : runtime.guards;
+  const guards = repeat || expired ? previews(runtime.guards) : runtime.guards;
   const intent = intentOf(context, step, act, observed);
   const verdicts = await unlessEnded(context, async (leftBehind) => {
     const refusals = await laterRefusals(runtime.guards, intent);
@@ -121,6 +104,8 @@ export async function judge(
   // A run that takes the machine over changes the ledger first, which can make the guards object. If this run was ended for that reason
   // meanwhile, the end takes priority over the verdicts.
   control.boundary();
+  // The expiry comes last, because the approval of any guard's request answers it too.
+  if (expired) verdicts.push(expired);
   const held = worst(verdicts);
   if (repeat && (held?.says ?? "ask") === "ask") return askToRepeat(context, repeat, verdicts);
   if (!held) return verdicts;
@@ -147,9 +132,10 @@ export async function judge(
     // An approval of the cordon covers the actions after it, so the approval request says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
-    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || questionAbout(act, spec.id)} ${held.reason}`;
+    const warning = expired && held !== expired ? `${expired.reason}. ` : "";
+    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || questionAbout(act, spec.id)} ${warning}${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
-    const withdrawal = withdrawalOf(runtime.guards, held.guard, intent, act.whyNotAsk);
+    const withdrawal = withdrawalOf(runtime.guards, held.guard, intent, act.whyNotAsk, expired && (act.before ?? act.observe));
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, ...withdrawal, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`the request to ${actText(act)}: ${denialText(answer)}`);
     return undefined;
@@ -180,14 +166,20 @@ function questionAbout(act: Pick<Act, "machine" | "verb">, functionId: string): 
   return `May Lightsout ${actText(act)}${functionId === act.verb ? "" : ` as part of ${functionId}`}?`;
 }
 
-/** Returns the test that withdraws a guard's open approval request, or `undefined` if only an answer or a timeout ends the request. */
+/**
+ * Returns the test that withdraws a guard's open approval request, or `undefined` if only an answer or a timeout ends the request.
+ *
+ * @param observe if given, the request is also withdrawn when somebody else has brought about the action's effect
+ */
 function withdrawalOf(
   guards: readonly Guard[],
   asker: string,
   intent: ActIntent,
   whyNotAsk: BuiltinAct["whyNotAsk"],
+  observe: Act["observe"] | undefined,
 ): Pick<BuiltinApproval, "needless" | "backsOff"> | undefined {
   const tests = guards.flatMap((guard) => guard.interrupts?.(intent) ?? []);
+  if (observe) tests.push(async (signal) => (await observe(signal)).is === "done");
   // A guard's own check may back off, as it does while the guard says `wait`. An `interrupts` test must not, because a machine that starts
   // must be noticed immediately.
   const backsOff = tests.length === 0;
@@ -250,34 +242,9 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     hasCut: hasCut(entries),
     isHalfInstalled: openObligations(context.journal.entries).some(({ kind }) => kind === "half-installed"),
     restarts: countRestarts(entries),
-    approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),
+    approved: approvedIn(sinceExpiry(withValidApprovals(entries)), interruptionOf(entries) !== undefined),
     observed,
   };
-}
-
-/**
- * The fields of an approved plan that concern guards: `about` and `because` if a guard asked for approval, `settles` if the function did.
- */
-interface AskedPlan {
-  readonly about?: readonly string[];
-  readonly because?: string;
-  /** The approved items, by the name of the guard that no longer needs to ask about them. */
-  readonly settles?: Readonly<Record<string, readonly string[]>>;
-}
-
-/** Returns the items that operators have approved in this run, in the format of `agreedTo`, with the time of each approval. */
-function approvedIn(entries: readonly Entry[], isInterrupted: boolean): Approved {
-  const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
-  const agreements = approvals(entries).flatMap((entry) => {
-    const { about, because = "", settles = {} } = (entry.plan ?? {}) as AskedPlan;
-    const things = isInterrupted ? [anyWording] : (about ?? [because]);
-    const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: things } : settles;
-    return Object.entries(answered).flatMap(([guard, agreed]) =>
-      agreed.map((thing) => [agreedTo(guard, thing), entry.approvedAt] as const),
-    );
-  });
-  const guards = decided.flatMap((entry) => (entry.is === "decided" && entry.step.startsWith(asks) ? entry.step.slice(asks.length) : []));
-  return new Approved(agreements, guards);
 }
 
 /** A guard refused the action. With `quarantine`, the machine is quarantined until an operator releases it. */

@@ -1,4 +1,5 @@
 import { lastDisruption } from "../../runs/journal-queries.ts";
+import { stepTitle } from "../../runs/step-titles.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
 import { withinTime } from "./limited-work.ts";
@@ -15,4 +16,14 @@ export async function withDiagnosis(context: RunContext, end: End): Promise<End>
   if (spec.aim !== "on" && !lastDisruption(journal.entries)) return end;
   const why = await withinTime(context, explainMs, (signal) => explainOutage(machine, signal)).catch(() => undefined);
   return why === undefined ? end : { ...end, reason: `${end.reason}. ${why}` };
+}
+
+/** If a built-in run gives up after an act that was left undone, adds the device's last response to its reason. */
+export function withDeviceResponse({ journal, spec }: RunContext, end: End): End {
+  if (end.kind !== "finish" || !spec.hasBackstop || !["failed", "refused"].includes(end.status) || end.code === "needless") return end;
+  const last = journal.entries.findLast(
+    (entry) => (entry.is === "done" && entry.seen) || (entry.is === "outcome" && entry.result === "done"),
+  );
+  if (last?.is !== "done" || !last.seen || end.reason.includes(last.seen)) return end;
+  return { ...end, reason: `${end.reason}. Last seen at "${stepTitle(spec, last.step)}": ${last.seen}` };
 }

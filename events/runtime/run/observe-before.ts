@@ -5,6 +5,7 @@ import { milliseconds } from "../../util/duration.ts";
 import type { RunContext } from "../context.ts";
 import { attemptsOf, park } from "./act-journal.ts";
 import { isWaitingInStep, noteExecuting } from "./crashes.ts";
+import { expireAfterSilence } from "./expiry.ts";
 import { inSlot } from "./limited-work.ts";
 import { fewestObservations, type Looked, type Times, unobserved } from "./settle.ts";
 import { mayStall, refuseIfBack, stall, stalledEveryMs } from "./stall.ts";
@@ -13,9 +14,9 @@ import { deadline, pauseOf } from "./waits.ts";
 
 /**
  * Reads the machine's state before the action until the state is known. If it is still unknown after one settle time, the run stalls or
- * parks, except for `patient` actions, which wait longer. Returns `undefined` if the run can continue without the action.
+ * parks, except for `patient` actions, which wait longer. Returns `cannot-tell` only if the run can continue without the action.
  */
-export async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
+export async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation> {
   const { clock } = context.runtime;
   const end = clock.mono() + times.settleMs;
   const givesUpAt = act.giveUpAfter && attemptsOf(context, step) === 0 ? clock.mono() + milliseconds(act.giveUpAfter) : undefined;
@@ -30,12 +31,15 @@ export async function observeUntilKnown(context: RunContext, step: string, act: 
         return unobserved(error);
       },
     );
-    if (seen.is !== "cannot-tell") return seen;
+    if (seen.is !== "cannot-tell") {
+      await expireAfterSilence(context, step, act, seen);
+      return seen;
+    }
     context.control.boundary();
-    if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
+    if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return seen;
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
-      if (left() <= 0) return undefined;
+      if (left() <= 0) return seen;
     } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: outcome not known yet: ${seen.seen}`, seen.outage);
     else if (clock.mono() >= end && count >= fewestObservations) await stallOrPark(context, step, act, seen);
     const pause = stallOf(context.journal.entries) ? stalledEveryMs : pauseOf(context, since, times.everyMs);

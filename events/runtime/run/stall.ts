@@ -1,15 +1,14 @@
 // A recovery whose device does not take its request knows that nothing has happened, so it does not park. It stalls: it is listed for
-// operators, and continues when the device answers. A command parks instead, because it must not take effect days after it was given.
-import { hypervisorLost, reviveRequested } from "../../catalogue/power.ts";
-import { isBuiltinThat } from "../../catalogue/shadowing.ts";
+// operators, and continues when the device answers, unless its decisions have expired (expiry.ts).
+// A command parks instead, because it must not take effect days after it was given.
 import type { Act, Observation } from "../../runs/function.ts";
 import { needlessCode } from "../../runs/outcome.ts";
 import { switchesOff } from "../../runs/permit.ts";
 import { stallOf } from "../../runs/stalls.ts";
-import { isRecovery } from "../../state/incidents.ts";
 import { RefusedError } from "../../util/errors.ts";
 import type { RunContext } from "../context.ts";
 import { askGuards, intentOf } from "./ask-guards.ts";
+import { isBuiltinRecovery } from "./expiry.ts";
 import { unlessEnded } from "./limited-work.ts";
 
 /** How often a stalled recovery tries to reach its device. */
@@ -17,13 +16,13 @@ export const stalledEveryMs = 20_000;
 
 /** Whether the act belongs to a built-in recovery that has no other way to continue. */
 export function mayStall({ spec }: RunContext, { giveUpAfter, mayFail, refusal, within }: Act): boolean {
-  const recovers = isBuiltinThat(isRecovery, spec.on) || spec.on === reviveRequested || spec.on === hypervisorLost;
-  return recovers && spec.hasBackstop === true && within === undefined && !giveUpAfter && !mayFail && !refusal;
+  return isBuiltinRecovery(spec) && within === undefined && !giveUpAfter && !mayFail && !refusal;
 }
 
 /** Journals the wait, unless it is the newest entry. The wait does not count as working time. */
 export async function stall({ journal }: RunContext, step: string, reason: string): Promise<void> {
-  if (stallOf(journal.entries) === journal.entries.at(-1)) return;
+  // A takeover must not restart the count of the silence.
+  if (stallOf(journal.entries) === journal.entries.findLast(({ is }) => is !== "fenced" && is !== "released")) return;
   await journal.append({ is: "waiting", step, reason, paused: true, stalled: true });
 }
 

@@ -33,6 +33,9 @@ const activityReuseMs = 10_000;
 /** An API outage shorter than this is ignored, because it hides less than the pause between two probes does. */
 const blindMs = 30_000;
 
+/** The boot signal is read at most once for each reading of the watcher, which spares a slow BMC. */
+const searched = new WeakSet<Sightings>();
+
 function needsOf(machine: string, { isFresh, mayBeOlder }: LossQuestion, ports: WatcherPorts): Required<Needs> {
   if (isFresh) return { signs: 0, activity: 0, power: 0 };
   const ms = Math.max(reuseMs, (mayBeOlder ? 2 : 1) * pauseAfter(watchOf(machine, ports)));
@@ -110,8 +113,8 @@ async function markOfNode(machine: string, node: NodeView | undefined, { history
 }
 
 /**
- * Records, once, whether the machine has started during a long silence of its BMC. A BMC that was dark from the beginning has left no reset
- * time to compare, so this uses the date of the reset, and the boot signal from the time when the machine was healthy.
+ * Records a start that the silence of a BMC has hidden, if a person was sent to the machine. A BMC that was dark from the beginning has left
+ * no reset time to compare, so this uses the date of the reset, and the boot signal from the time when the machine was healthy.
  */
 async function withStartInSilence(
   machine: string,
@@ -119,14 +122,18 @@ async function withStartInSilence(
   life: Life | undefined,
   ports: WatcherPorts,
 ): Promise<Life | undefined> {
-  if (!life?.longSilence || life.longSilence.hasStarted !== undefined || life.mark.power !== "on") return life;
-  const { baseline, calibration } = await ports.history.evidence.of(machine);
-  const kind = baseline && calibration?.signal;
-  const signals = kind && (await ifAnswered(() => ports.power.of(machine).bootSignals?.({ withLog: kind === "log" })));
-  if (kind && !signals) return life;
-  const hasNewSignal = kind !== undefined && signals?.values[kind] !== baseline?.values[kind];
-  const hasStarted = hasNewSignal || Date.parse(seen.lastReset ?? "") > life.longSilence.since;
-  return await ports.history.noteLife(machine, {}, life.graceMs, hasStarted ? "start" : "no-start");
+  if (!life?.visit || life.visit.startedAt !== undefined || life.mark.power !== "on" || searched.has(seen)) return life;
+  searched.add(seen);
+  const hasStarted = Date.parse(seen.lastReset ?? "") > life.visit.since || (await hasNewBootSignal(machine, ports));
+  return hasStarted ? await ports.history.noteLife(machine, {}, life.graceMs, "start") : life;
+}
+
+async function hasNewBootSignal(machine: string, { history, power }: WatcherPorts): Promise<boolean> {
+  const { baseline, calibration } = await history.evidence.of(machine);
+  const kind = calibration?.signal;
+  if (!baseline || !kind) return false;
+  const value = (await ifAnswered(() => power.of(machine).bootSignals?.({ withLog: kind === "log" })))?.values[kind];
+  return value !== undefined && value !== baseline.values[kind];
 }
 
 /** Why a machine must not be forced off yet, and until when; `undefined` if no recent start is recorded. Reads only the store. */

@@ -112,9 +112,9 @@ export async function switchOutletsOff(
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
     const { code, isUnconfirmed, result, seen } = await switchOff(`switch ${name} off`, each(act));
-    if (isUnconfirmed) return { result, seen: `${name} was told to turn off, but did not confirm it`, isUnconfirmed };
+    if (isUnconfirmed) return { result, seen: `${name} was told to turn off, but did not confirm it (${seen})`, isUnconfirmed };
     if (result === "left-undone" && outcome.result === "done")
-      return { result, seen: `${name} could not be turned off, but another outlet was`, isUnconfirmed: true };
+      return { result, seen: `${name} could not be turned off, but another outlet was (${seen})`, isUnconfirmed: true };
     if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
     if (isCalledOff(code)) return { code, result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };

@@ -6,6 +6,7 @@ export const runtimeTitles: TitleTable = {
     claim: "Wait for another run to release the machine",
     settle: "Wait for an earlier request to take effect",
     "wait until the function is resumed": "Wait until the function is resumed",
+    "ask: expiry": "Approve again after a long silence of the BMC or outlet",
     "ask: {name}": "Approval required by the $1 guard",
     "repeat the restart": "Approve another restart",
     "call it off": "Uncordon the Node, because the run was called off",

@@ -30,18 +30,18 @@ async function stalledAt(verb) {
   return { ...site, run };
 }
 
-test.each(["off", "on"])(
-  "a recovery waits beyond its timeout for a BMC that died before the power-%s, and then continues",
-  async (verb) => {
-    const { box, listed, rig, run } = await stalledAt(verb);
-    const entries = (await rig.journal(run)).length;
-    await rig.clock.sleep(130 * minutes);
-    expect([(await listed()).length, (await rig.journal(run)).length]).toEqual([1, entries]);
-    box.bmc.silent = false;
-    expect(await rig.ended(run)).toBe("ok");
-    expect([box.did.off, box.did.on, serves(box), await listed()]).toEqual([1, 1, true, []]);
-  },
-);
+test.each(["off", "on"])("a recovery waits beyond its timeout for a BMC that died before the power-%s, and then asks", async (verb) => {
+  const { box, listed, rig, run } = await stalledAt(verb);
+  const entries = (await rig.journal(run)).length;
+  await rig.clock.sleep(130 * minutes);
+  expect([(await listed()).length, (await rig.journal(run)).length]).toEqual([1, entries]);
+  box.bmc.silent = false;
+  await rig.clock.sleep(20 * minutes);
+  expect([(await rig.summary(run)).status, box.did[verb]]).toEqual(["asking", 0]);
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  expect([box.did.off, box.did.on, serves(box), await listed()]).toEqual([1, 1, true, []]);
+});
 
 test.each(["off", "on"])(
   "a machine that is started manually is back in service, although its BMC died before the power-%s",

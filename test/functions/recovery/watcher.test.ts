@@ -148,10 +148,10 @@ test.each([
   expect(await untilCut()).toBeLessThan(20);
 });
 
-test("a machine that stays hung during a long silence of its BMC is recovered without approval", async () => {
+test("a machine that stays hung during 25 silent minutes of its BMC is recovered without approval", async () => {
   const { box, dropOut, recovery, rig } = await siteWith("counter");
   box.hang();
-  await dropOut(40 * 60);
+  await dropOut(25 * 60);
   expect(await rig.ended(await recovery())).toBe("ok");
 });
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DeviceError } from "#events";
 import { lastOf } from "../rig.ts";
 import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
 
@@ -100,4 +101,17 @@ test("a sleep that is cancelled before the shutdown returns the machine to servi
   box.volumes = [];
   await site.clock.sleep(20 * minutes);
   expect([site.on(), await site.attention(), box.node.unschedulable]).toEqual([[machine], [], false]);
+});
+
+test.each(["on", "state"])("the notification of a failed wake has the error of the BMC's call %s", async (call) => {
+  const site = await startAsleep({ machines: alike(1) });
+  const power = site.world.ports.power.of(machine);
+  const fail = (text: string) => () => Promise.reject(new DeviceError("LO_BMC_REFUSED", { target: machine, operation: call, effect: "none" }, text));
+  power.on = () => {
+    power[call] = fail("PCI device mapping not found");
+    return fail("500")();
+  };
+  expect(await site.ended(await site.say("wake-requested", { machine }))).toBe("failed");
+  await site.clock.sleep(6 * minutes);
+  expect(JSON.stringify(await site.runtime.attention.all())).toContain("PCI device mapping not found");
 });

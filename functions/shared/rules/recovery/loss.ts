@@ -1,6 +1,6 @@
 // Decides whether a silent machine may be forced off. The run, the guards, the recovery without quorum and `why` all ask `judgeLoss`.
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type Dated, elapsedBetween, type Life, mayBeUnderRepair, possibleBoot, startTexts } from "#events";
+import { type Dated, elapsedBetween, type Life, possibleBoot, startTexts, whyUnderRepair } from "#events";
 import type { EarlyVerdict } from "./evidence.ts";
 import { hindranceOfActivity, withoutAddress } from "./preconditions.ts";
 import { earlyVerdict, expectedVerdict, type Sightings } from "./sightings.ts";
@@ -62,9 +62,8 @@ export function judgeLoss(seen: Sightings, life: Life | undefined, terms: Terms,
     const dueInMs = expected && expected.at > now.mono ? expected.at - now.mono : leftMs;
     return { is: "wait", why: "it may be restarting, and its grace period has not ended", until: now.at + Math.min(leftMs, dueInMs) };
   }
-  if (!mayBeUnderRepair(life)) return found;
-  const was = life?.longSilence?.hasStarted ? "was" : "may have been";
-  return { ...found, doubt: `it ${was} started after a long silence of its BMC, so somebody may be working on it` };
+  const why = whyUnderRepair(life);
+  return why === undefined ? found : { ...found, doubt: `${why}, so somebody may be working on it` };
 }
 
 /** Another host's clock may have dated the grace period, so it ends at the latest when this instance has watched for as long. */
