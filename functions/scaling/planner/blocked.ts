@@ -4,7 +4,7 @@ import { type Command, lightsout, listed } from "#events";
 import { type Fleet, isInService, otherScaler, whyNotWoken } from "../../shared/fleet/fleet.ts";
 import type { MoveAttempt } from "../../shared/records/moves.ts";
 import { findMoves, type Move } from "./moves.ts";
-import { afterWakes, failedAttempts, podsWithoutRoom, whyNoEvictions, whyNotEvicted } from "./room.ts";
+import { afterWakes, failedAttempts, isMovable, podsWithoutRoom, whyNoEvictions, whyNotEvicted } from "./room.ts";
 import { asSleeper, type Plan } from "./up.ts";
 
 export interface BlockedPod {
@@ -37,9 +37,9 @@ export function findBlocked(fleet: Fleet, load: Load, plan: Plan, isWanted: (pod
   const sleepers = members.filter(({ name, state }) => state === "asleep" && !woken.has(name)).flatMap(asSleeper);
   const around = { ...afterWakes(fleet, plan.placing, placement), sleepers };
   const sources = members.filter((one) => isInService(one) && !one.run);
-  const movable = findMoves({ pods, sources, around, mayEvict: (other, pod) => whyNotEvicted(other, pod) === undefined });
+  const movable = findMoves({ pods, sources, around, isMovable, mayEvict: (other, pod) => whyNotEvicted(other, pod) === undefined });
   const others = pods.filter(({ workload }) => !movable.some(({ pod }) => pod.workload === workload));
-  const unmovable = findMoves({ pods: others, sources, around, mayEvict: () => true });
+  const unmovable = findMoves({ pods: others, sources, around, isMovable: () => true, mayEvict: () => true });
   // The planner makes a limited number of moves at a time, so a pod may only be waiting for its turn.
   const isQueued = (move: Move): boolean => plan.moves.length > 0 && obstacleTo(move, fleet) === undefined;
   const forbidden = movable.filter((move) => move.evicts.length > 0 && !isQueued(move));

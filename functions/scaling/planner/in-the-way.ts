@@ -12,7 +12,7 @@ export type Effort = { left: number };
 /** A pending pod is not worth more evictions than this. */
 const maxEvictions = 16;
 
-const isWithin = (requests: Amounts, amounts: Amounts): boolean =>
+export const isWithin = (requests: Amounts, amounts: Amounts): boolean =>
   Object.entries(requests).every(([name, needs]) => whole(name, needs) <= whole(name, amounts[name] ?? 0));
 
 /** The largest amount of each resource that any of the hosts has free. */

@@ -1,8 +1,8 @@
-import type { BoundPod, NodeLoad, PendingPod, Pod } from "#adapters/scheduling/port.ts";
+import type { Amounts, BoundPod, NodeLoad, PendingPod, Pod } from "#adapters/scheduling/port.ts";
 import type { Member } from "../../shared/fleet/fleet.ts";
 import { byText } from "../../shared/rules/scheduling/packing.ts";
 import { type Host, type Placing, place } from "../../shared/rules/scheduling/placement.ts";
-import { createHostFinder, createRivalFinder, type Effort, fewestInTheWay, roomWithout } from "./in-the-way.ts";
+import { createHostFinder, createRivalFinder, type Effort, fewestInTheWay, isWithin, roomWithout } from "./in-the-way.ts";
 import { keepingOff } from "./tried.ts";
 
 /** The pods that must leave a machine so that a pending pod fits there. */
@@ -22,6 +22,8 @@ export interface MoveSearch {
   readonly sources: readonly Member[];
   /** Where evicted pods may go. Its `pods` must keep their room. */
   readonly around: Placing;
+  /** Whether a pod may be evicted at all, and whether it may be evicted for this pending pod. */
+  readonly isMovable: (other: BoundPod) => boolean;
   readonly mayEvict: (other: BoundPod, pod: PendingPod, machine: string) => boolean;
 }
 
@@ -30,6 +32,8 @@ const maxMoves = 8;
 /** Each candidate is confirmed by a placement on the whole cluster. These limit the failed ones, in a search and for one pod. */
 const maxMisses = 12;
 const maxMissesOfPod = 4;
+/** The best move for a pod is chosen among those on this many machines. */
+const maxCompared = 200;
 
 /** Keeps a search linear in the size of the cluster. A small cluster never reaches the limit. */
 export const effortFor = (machines: number): Effort => ({ left: 50_000 + 50 * machines });
@@ -49,41 +53,49 @@ export function afterMoves(around: Placing, moves: readonly Move[]): Placing {
     return { ...host, free: roomWithout(node, gone, around.selects), pods: node.pods.filter((pod) => !gone.includes(pod)) };
   };
   const pods = moves.flatMap(({ evicts, pod }) => [pod, ...evicts.map((other) => ({ ...keepOff(other), workload: pod.workload }))]);
-  return { ...around, serving: around.serving.map(emptied), coming: around.coming.map(emptied), pods: [...around.pods, ...pods] };
+  return { ...around, serving: around.serving.map(emptied), coming: around.coming.map(emptied), pods: [...around.pods.map(keepOff), ...pods] };
+}
+
+function totalFree({ coming, serving, sleepers }: Placing): Amounts {
+  const total: Record<string, number> = {};
+  const rooms = [...[...serving, ...coming].map(({ free }) => free), ...sleepers.map(({ template }) => template.room)];
+  for (const { amounts } of rooms) for (const name in amounts) total[name] = (total[name] ?? 0) + (amounts[name] ?? 0);
+  return total;
 }
 
 /** Finds moves that are all possible together, each with as few evictions as it can. Reads and changes nothing. */
 export function findMoves(search: MoveSearch): Move[] {
-  if (search.pods.length === 0 || search.sources.length === 0) return [];
-  const candidatesFor = createCandidateFinder(search);
+  // A move creates no capacity, so the search ends here on a full cluster.
+  const free = totalFree(search.around);
+  const pods = search.pods.filter(({ shape }) => isWithin(shape.requests, free));
+  if (pods.length === 0) return [];
+  const candidatesFor = createCandidateFinder({ ...search, pods });
   const moves: Move[] = [];
-  /** The workloads for whose pods a placement has found no room, for example because of their affinities. */
-  const stuck = new Set<string>();
   let misses = 0;
 
   const moveFor = (pod: PendingPod): Move | undefined => {
-    let candidates = candidatesFor(pod, moves, stuck);
+    /** The workloads whose eviction a placement has ruled out, for example because of their affinities. */
+    const stuck = new Set<string>();
     for (let attempt = 0; attempt < maxMissesOfPod; attempt += 1) {
-      const move = candidates.shift();
+      const [move] = candidatesFor(pod, moves, stuck);
       if (!move) break;
       const placing = afterMoves(search.around, [...moves, move]);
       const { on, wakes } = place(placing);
       if (on.size === placing.pods.length) return { ...move, wakes: wakes.map(({ machine }) => machine) };
       misses += 1;
+      // If the evicted pods all have room, the pending pod may need one of them as its neighbour.
       const homeless = move.evicts.filter(({ name }) => !on.has(name));
-      for (const { workload } of homeless) stuck.add(workload);
-      if (homeless.length > 0) candidates = candidatesFor(pod, moves, stuck);
+      for (const { workload } of homeless.length > 0 ? homeless : move.evicts) stuck.add(workload);
     }
     return undefined;
   };
 
   const hopeless = new Set<string>();
-  for (const pod of search.pods) {
+  for (const pod of pods) {
     if (moves.length >= maxMoves || misses >= maxMisses) break;
     const kind = `${pod.shape.id} ${pod.priority}`;
     if (hopeless.has(kind) || hopeless.has(`${kind} ${pod.workload}`)) continue;
     const missesBefore = misses;
-    stuck.clear();
     const move = moveFor(pod);
     if (move) moves.push(move);
     // A failed placement would fail for equal pods of any workload, whereas `mayEvict` depends on the workload.
@@ -93,39 +105,32 @@ export function findMoves(search: MoveSearch): Move[] {
 }
 
 /** Returns a function that proposes one move on each machine: the smallest first, and then those that need no wake. */
-function createCandidateFinder({ around, mayEvict, pods, sources }: MoveSearch) {
+function createCandidateFinder({ around, isMovable, mayEvict, pods, sources }: MoveSearch) {
   const { coming, selects, serving, sleepers } = around;
-  const effort = effortFor(serving.length + coming.length + sleepers.length);
   const asleep = sleepers.map(({ machine, template }) => ({ machine, template, free: template.room }));
   // Two hosts are enough, because only one of them can be the pod's own Node.
-  const findAwake = createHostFinder([...serving, ...coming], 2, selects, effort);
-  const findAsleep = createHostFinder(asleep, 1, selects, effort);
+  const findAwake = createHostFinder([...serving, ...coming], 2, selects, effortFor(serving.length));
+  const findAsleep = createHostFinder(asleep, 1, selects, effortFor(asleep.length));
   const needsWake = ({ shape }: Pod, own: NodeLoad): boolean =>
     findAwake(shape).every(({ template }) => template.node === own.template.node);
-  const emptied = sources.flatMap(({ name, node }) =>
-    node ? { machine: name, node, template: node.template, free: node.template.room } : [],
-  );
+  // Each source offers the most room that moves could make there, so a pod that no move helps is usually rejected at once.
+  const emptied = sources.flatMap(({ name, node }) => {
+    const loose = node?.pods.filter((pod) => isMovable(pod) && (findAsleep(pod.shape).length > 0 || !needsWake(pod, node))) ?? [];
+    if (!node || loose.length === 0) return [];
+    const cost = (pod: Pod): number => Number(needsWake(pod, node));
+    loose.sort((a, b) => (a.priority ?? 0) - (b.priority ?? 0) || cost(a) - cost(b) || byText(a.name, b.name));
+    return { machine: name, node, loose, template: node.template, free: roomWithout(node, loose, selects) };
+  });
+  const effort = effortFor(sources.length);
   const findSources = createHostFinder(emptied, emptied.length, selects, effort);
   const rivalsOf = createRivalFinder(pods, around.nodes ?? new Map());
 
-  const loose = new Map<NodeLoad, readonly BoundPod[]>();
-  /** The pods that have room on another machine, in the order in which they should be evicted. */
-  const looseOn = (node: NodeLoad): readonly BoundPod[] => {
-    if (!loose.has(node)) {
-      const found = node.pods.filter((pod) => findAsleep(pod.shape).length > 0 || !needsWake(pod, node));
-      const cost = (pod: Pod): number => Number(needsWake(pod, node));
-      found.sort((a, b) => (a.priority ?? 0) - (b.priority ?? 0) || cost(a) - cost(b) || byText(a.name, b.name));
-      loose.set(node, found);
-    }
-    return loose.get(node) ?? [];
-  };
-
   return (pod: PendingPod, earlier: readonly Move[], stuck: ReadonlySet<string>): Move[] => {
     const found: Move[] = [];
-    for (const { machine, node } of findSources(pod.shape)) {
+    for (const { loose, machine, node } of findSources(pod.shape)) {
       if (effort.left <= 0) break;
-      effort.left -= 1 + looseOn(node).length;
-      const candidates = looseOn(node).filter((other) => !stuck.has(other.workload) && mayEvict(other, pod, machine));
+      effort.left -= 1 + loose.length;
+      const candidates = loose.filter((other) => !stuck.has(other.workload) && mayEvict(other, pod, machine));
       const rivals = candidates.length > 0 ? rivalsOf(pod, node) : undefined;
       if (!rivals?.every((rival) => candidates.includes(rival))) continue;
       const here = earlier.filter((move) => move.node === node);
@@ -133,6 +138,7 @@ function createCandidateFinder({ around, mayEvict, pods, sources }: MoveSearch) 
       const shape = here.reduce((sum, move) => together(sum, move.pod.shape), pod.shape);
       const all = fewestInTheWay(shape, node, { candidates, rivals: [...new Set([...gone, ...rivals])] }, selects);
       if (all.length > 0) found.push({ pod, machine, node, evicts: all.slice(gone.length) });
+      if (found.length >= maxCompared) break;
     }
     const wakes = ({ evicts, node }: Move): number => evicts.filter((other) => needsWake(other, node)).length;
     return found.sort((a, b) => a.evicts.length - b.evicts.length || wakes(a) - wakes(b) || byText(a.machine, b.machine));

@@ -32,6 +32,8 @@ export function whyNoEvictions({ machine, node, observed, restricted, scale }: M
   return reasons.find((reason) => typeof reason === "string");
 }
 
+export const isMovable = ({ unmovable }: BoundPod): boolean => unmovable === undefined;
+
 /** Why a pod is not evicted for this pending pod. */
 export function whyNotEvicted(other: BoundPod, pod: PendingPod): string | undefined {
   if (other.unmovable !== undefined) return other.unmovable;
@@ -118,6 +120,7 @@ export function planMoves(fleet: Fleet, load: Load, placing: Placing, placement:
     pods: podsWithoutRoom(fleet, load, placing, placement).filter(({ unmodelled }) => !unmodelled),
     sources,
     around,
+    isMovable,
     mayEvict: (other, pod, machine) =>
       whyNotEvicted(other, pod) === undefined && !isRuledOut(other, machine, failed.get(pod.workload) ?? [], since(pod), now),
   });
