@@ -2,11 +2,11 @@ export { byHand, manualStep } from "./attention/advice.ts";
 export { orderInstead } from "./attention/command-instead.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
-export { isRestarting } from "./attention/machine-runs.ts";
+export { isBlocked, isRestarting } from "./attention/machine-runs.ts";
 export { leaveOffText, nextAction, nextActionOfGroup } from "./attention/next-action.ts";
 export { readSite } from "./attention/read-site.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
-export { byPlace, type Found, groupByPlace, type Place, patienceMs, type SiteRecords } from "./attention/site.ts";
+export { byPlace, type Found, groupByPlace, isRecoveryReplaced, type Place, patienceMs, type SiteRecords } from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";
 export type { Bus, StoredEvent } from "./bus/bus.ts";
 export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus/bus.ts";
@@ -303,14 +303,30 @@ export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.
 export { intakeConsumers } from "./runtime/worker/intake.ts";
 export type { Office, PrecedenceTable } from "./runtime/worker/office.ts";
 export type { Loss } from "./runtime/worker/recovery-rounds.ts";
-export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./runtime/worker/recovery-rounds.ts";
+export {
+  emitRound,
+  endLoss,
+  nextRounds,
+  reportLosses,
+  roundsController,
+  startConfirmedRound,
+  startRounds,
+} from "./runtime/worker/recovery-rounds.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
 export { permissionEnd, startTimer, type Timed } from "./state/expiry.ts";
 export { type FleetPicture, recordsIn } from "./state/fleet-picture.ts";
 export type { Incident, Incidents } from "./state/incidents.ts";
-export { confirmsFence, createIncidents, incidentEventId, isRecovery, setManualFence } from "./state/incidents.ts";
+export {
+  changeIncident,
+  confirmsFence,
+  createIncidents,
+  incidentEventId,
+  isRecovery,
+  withManualFence,
+  withoutManualFence,
+} from "./state/incidents.ts";
 export type { Ledger, LedgerEntry } from "./state/ledger.ts";
 export {
   createLedger,
@@ -330,7 +346,7 @@ export {
   switchedOffBy,
   withLife,
 } from "./state/ledger.ts";
-export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, unplugText, vmFenceText } from "./state/manual-fence.ts";
+export { confirmOffCommand, type ManualFence, manualFenceOf, manualFenceText, vmFenceText } from "./state/manual-fence.ts";
 export { type PauseSetting, pausesIn, readPause, setPause } from "./state/pauses.ts";
 export { deciderOf, isUnattended, type Payer, payerOf, senders } from "./state/senders.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./state/settings.ts";

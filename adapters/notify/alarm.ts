@@ -12,6 +12,7 @@ interface AlarmCause {
 
 /** A problem that returns after so long is a new one. */
 const forgetAfterMs = 15 * 60_000;
+const justRangMs = 60_000;
 const maxKnown = 4000;
 /** The offer of a cold start needs an answer, so it rings like a first question. */
 const coldStartOffer: AlarmCause = { name: "cold start", isUrgent: true, follows: [] };
@@ -44,7 +45,9 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
   const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
   const isUnseen = isUnanswered || (state === "open" && alarm.isUnseen === true);
   const isMoreOfTheSame = isUnseen && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
-  const mustRing = steps.has("unplug") || steps.has("plug-in");
+  // The request to unplug a machine may follow an approval request for it within seconds.
+  const followsQuestion = nonces.length > 0 && isEscalating && isWithin(justRangMs, alarm.at, now);
+  const mustRing = (steps.has("unplug") && !followsQuestion) || steps.has("plug-in");
   if (!mustRing && (fresh.length === 0 || isLessUrgent || isMoreOfTheSame)) return { alarm, known };
   const count = alarm.count + 1;
   const next = { count, first: isEscalating ? alarm.first : count, at: now, ...(steps.has("plug-in") && { isAwaited: true as const }) };

@@ -1,5 +1,6 @@
-import { type Attestation, DeviceError, UnsupportedError } from "#events";
-import type { Power, Powers } from "./port.ts";
+import { type Attestation, DeviceError, ifAnswered, UnsupportedError } from "#events";
+import { leakWatts } from "./mains/port.ts";
+import { mainsOn, type Power, type Powers } from "./port.ts";
 import { unsupportedPower } from "./unsupported.ts";
 
 export interface AttestedOptions {
@@ -31,11 +32,20 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
     throw bmcError;
   };
 
+  /** An outlet stays on when its machine is unplugged, so only a load or a sign of life contradicts the operator of a manual fence. */
+  const whyOn = async (machine: string, raw: string, given: Attestation, signal?: AbortSignal): Promise<string | undefined> => {
+    if (raw !== mainsOn || !given.answers) return `its BMC reports ${raw}`;
+    const [watts = 0, sign] = await Promise.all([ifAnswered(() => powers.of(machine).powerReading(signal)), life(machine, signal)]);
+    return watts >= leakWatts ? `its outlets still deliver ${watts} W` : sign && `the machine still responds: ${sign}`;
+  };
+
   const attestedReads = (machine: string, real: () => Power): Pick<Power, "state" | "activity"> => ({
     async state(signal) {
       try {
         const status = await real().state(signal);
-        if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reports ${status.raw}`);
+        const doubted = status.state === "on" && (await attestation(machine));
+        const contradiction = doubted && (await whyOn(machine, status.raw, doubted, signal));
+        if (contradiction) await end(machine, contradiction);
         // That reading has already checked for signs of life. Checking again would take longer than the gate of the taint allows.
         const given = status.seems && (await attestation(machine));
         return given ? { state: "off", attested: true, raw: textOf(given) } : status;

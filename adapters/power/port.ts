@@ -350,3 +350,6 @@ export interface Drive {
   /** Bytes. */
   readonly size?: number;
 }
+
+/** The `raw` state of a machine that has only outlets, one of which is on. That does not show that the machine has power. */
+export const mainsOn = "mains on";

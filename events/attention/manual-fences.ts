@@ -1,11 +1,19 @@
 import { type Problem, problemId } from "../problems/problem.ts";
+import { withAdvice } from "../problems/suggestion.ts";
 import { type ManualFence, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
+import { canBeCut } from "./advice.ts";
 import { downHosts, isLeftStopped } from "./hosts.ts";
 import { runsOf } from "./machine-runs.ts";
 import { nextAction } from "./next-action.ts";
 import { groupByPlace, type SiteRecords, severityOfDown } from "./site.ts";
 
-const kindByCause = { "no-bmc": "lost", "failed-wake": "lost", "silent-bmc": "bmc-lost", "silent-outlets": "outlets-lost" } as const;
+const kindByCause = {
+  "no-bmc": "lost",
+  "failed-wake": "lost",
+  "no-proof": "lost",
+  "silent-bmc": "bmc-lost",
+  "silent-outlets": "outlets-lost",
+} as const;
 
 /** Whether the machine's recovery depends on an operator, because it cannot cut the power. */
 export const hasManualFence = (machine: string, { incidents }: SiteRecords): boolean => manualFenceOf(incidents.get(machine)) !== undefined;
@@ -39,6 +47,14 @@ export function manualFences(site: SiteRecords, others: readonly Problem[]): Pro
       since: new Date(openedAt).toISOString(),
     };
   });
+}
+
+/** The cure for a second writer is a fence. If no device can give one, the problem gets the machine's next action instead. */
+export function withWorkingFence(problem: Problem, site: SiteRecords): Problem {
+  const [machine] = problem.machines;
+  if (problem.kind !== "second-writer" || machine === undefined) return problem;
+  const hasDevice = canBeCut(site.placeOf(machine)) && !site.power.get(machine)?.silent && !hasManualFence(machine, site);
+  return hasDevice ? problem : withAdvice(problem, nextAction(machine, site));
 }
 
 /** Adds the error of the machine's BMC or outlets. If they still report the power state, only the recovery has seen an error. */

@@ -5,6 +5,7 @@ import type { RunSummary } from "../runs/runs.ts";
 import { withObstacles } from "./advice.ts";
 import { type Coverage, type Diagnoses, type MergedProblem, uncoveredProblems, withDiagnoses } from "./diagnosed.ts";
 import { withHostRestart } from "./hosts.ts";
+import { withWorkingFence } from "./manual-fences.ts";
 import { nextActionOfGroup } from "./next-action.ts";
 import type { SiteRecords } from "./site.ts";
 
@@ -38,7 +39,7 @@ export function mergeProblems({ diagnoses, pending, plain, site, ...input }: Mer
   const due = input.due.filter((problem) => !isSymptom(problem));
   const refused = Map.groupBy(input.refused, ({ key }) => key);
   const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
-  const complete = (problem: Problem): Problem => withAsked(site ? withHostRestart(problem, due, site) : problem);
+  const complete = (problem: Problem): Problem => withAsked(site ? withHostRestart(withWorkingFence(problem, site), due, site) : problem);
   const uncovered = uncoveredProblems(diagnoses, { due, pending, plain }).map((problem) =>
     site ? withAdvice(problem, nextActionOfGroup(problem.machines, site)) : problem,
   );

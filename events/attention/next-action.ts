@@ -37,7 +37,7 @@ export function nextAction(machine: string, site: SiteRecords): Advice {
       .map((rule) => rule(machine, site))
       .find((advice) => advice !== undefined);
   // No diagnosis changes the advice for these states.
-  const overriding = first(adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
+  const overriding = first(ifPauseHoldsPods, adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
   if (overriding) return overriding;
 
   const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifBusy, ifOff, duringRun, ifLost);
@@ -55,12 +55,30 @@ export function nextActionOfGroup(machines: readonly string[], site: SiteRecords
   return machine === undefined ? { commands: [] } : nextAction(machine, site);
 }
 
-const duringManualFence: Rule = (machine, { incidents }) => {
-  const fence = manualFenceOf(incidents.get(machine));
+const duringManualFence: Rule = (machine, site) => {
+  const fence = manualFenceOf(site.incidents.get(machine));
   if (!fence || fence.stage === "check") return undefined;
   const { manual } = manualFenceText(machine, fence);
   if (fence.stage === "unplug") return manualStep("unplug", manual, machine, confirmOffCommand(machine));
-  return manualStep(fence.stage === "confirmed" ? "leave-off" : "plug-in", manual, machine);
+  if (fence.stage === "confirmed") return manualStep("leave-off", manual, machine);
+  const areOutletsOff = fence.cause === "no-proof" && site.placeOf(machine)?.mains && isOff(machine, site);
+  return manualStep("plug-in", manual, machine, ...(areOutletsOff ? [lightsout("power on", machine)] : []));
+};
+
+const overridePause = (machine: string): Advice =>
+  byHand(
+    `Check that the switch and the network link of ${machine} work before you override the pause`,
+    machine,
+    lightsout("recover", machine),
+  );
+
+/** In a mass failure, only a requested recovery leads to the manual fence. */
+const ifPauseHoldsPods: Rule = (machine, site) => {
+  const incident = site.incidents.get(machine);
+  const isHeldUp = site.paused?.has(machine) && manualFenceOf(incident)?.obstacle !== undefined && !incident?.isRequested;
+  return isHeldUp && manualFenceOf(incident)?.pods.length && !site.isObserved?.(machine) && !site.freeze
+    ? (adviceForHold(machine, site) ?? overridePause(machine))
+    : undefined;
 };
 
 const ifAskedToCheck: Rule = (machine, { incidents }) => {
@@ -178,7 +196,7 @@ const ifLost: Rule = (machine, site) => {
   }
   if (!last || last.status === "denied") {
     if (!site.paused?.has(machine)) return { commands: [recover, lightsout("why", machine)] };
-    return byHand(`Check that the switch and the network link of ${machine} work before you override the pause`, machine, recover);
+    return overridePause(machine);
   }
   if (last.status === "refused") return byHand(`Fix the condition that blocked the recovery of ${machine}`, machine, recover);
   return manualStep("check-machine", lookAt(machine), machine, recover);

@@ -106,7 +106,7 @@ export function mayLackPower(machine: string, marks: readonly Obligation[] | und
 }
 
 /** Whether a site's own function has replaced the recovery of lost machines. */
-export const isRecoveryReplaced = ({ specs }: SiteRecords): boolean =>
+export const isRecoveryReplaced = ({ specs }: Pick<SiteRecords, "specs">): boolean =>
   specs.some(({ id, own }) => id === nodeLost.type && own === "replacement");
 
 /**

@@ -16,6 +16,8 @@ export const nodeLost = defineEvent("node-lost", {
     reason,
     /** When the loss was detected. */
     openedAt: z.iso.datetime().optional(),
+    /** An operator has confirmed that the machine is off, so this round replaces a run that waits. It approves nothing. */
+    confirmed: z.boolean().optional(),
   }),
   key: (data) => data.machine,
 });

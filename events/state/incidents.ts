@@ -52,37 +52,45 @@ export interface Incident {
   readonly newcomers?: readonly string[];
   /** Set while its recovery cannot cut the power, and depends on an operator. */
   readonly manualFence?: ManualFence;
-  /** The recovery that has asked an operator to unplug the machine, until its fence is over. An attestation answers this request. */
+  /** The recovery that has asked an operator to unplug the machine, until its fence is over. */
   readonly fenceRequest?: string;
+  /** A person has requested the recovery, so a mass failure does not block a manual fence. */
+  readonly isRequested?: true;
 }
 
-/** The request that an attestation answers, and when it was given. */
+/** The incident during which a person has attested, and when. */
 export interface FenceAnswer extends Dated {
   readonly incident: string;
-  readonly run: string;
+  /** Only 0.8.0 wrote this: the answer counts while the incident has this `fenceRequest`. */
+  readonly run?: string;
+  /** The fence is over, and the operator was told that the machine may be plugged in. */
+  readonly isUsed?: true;
 }
 
 /** After this time, somebody may have plugged the machine in again. */
 const confirmsForMs = 10 * minuteMs;
 
 /** Whether an answer allows the fence of this incident now. */
-export const confirmsFence = (answer: FenceAnswer, incident: Incident | undefined, now: Dated): boolean =>
-  incident?.id === answer.incident && incident.fenceRequest === answer.run && Math.abs(elapsedBetween(answer, now)) < confirmsForMs;
+export function confirmsFence(answer: FenceAnswer, incident: Incident | undefined, now: Dated): boolean {
+  const isOver = answer.isUsed || (answer.run !== undefined && answer.run !== incident?.fenceRequest);
+  return incident?.state === "open" && incident.id === answer.incident && !isOver && Math.abs(elapsedBetween(answer, now)) < confirmsForMs;
+}
 
-const withoutManualFence = ({ fenceRequest: _request, manualFence: _fence, ...rest }: Incident): Incident => rest;
+export const withoutManualFence = ({ fenceRequest: _request, manualFence: _fence, ...rest }: Incident): Incident => rest;
 
-/** Replaces the manual fence and the request of an open incident. With `onlyOf`, does so only if they belong to that run. */
-export async function setManualFence(
-  { kv }: Pick<EventStore, "kv">,
-  machine: string,
-  state: Pick<Incident, "fenceRequest" | "manualFence">,
-  onlyOf?: string,
-): Promise<void> {
+/** Changes an incident, if it is open. */
+export async function changeIncident({ kv }: Pick<EventStore, "kv">, machine: string, change: (open: Incident) => Incident): Promise<void> {
   await createRecords<Incident>(kv, "incidents").change(encodeToken(machine), (before) => {
-    if (before?.state !== "open" || (onlyOf !== undefined && onlyOf !== (before.manualFence?.run ?? before.fenceRequest))) return undefined;
-    const next = { ...withoutManualFence(before), ...state };
+    const next = before?.state === "open" ? change(before) : before;
     return isSameJson(next, before) ? undefined : next;
   });
+}
+
+/** The incident with another manual fence. A request is remembered until its fence is over, because the answer may be on the way. */
+export function withManualFence(incident: Incident, manualFence: ManualFence | undefined): Incident {
+  const asking = incident.fenceRequest ?? (manualFence?.stage === "unplug" ? manualFence.run : undefined);
+  const fenceRequest = manualFence?.stage === "plug-in" ? undefined : asking;
+  return { ...withoutManualFence(incident), ...(manualFence && { manualFence }), ...(fenceRequest !== undefined && { fenceRequest }) };
 }
 
 export interface Incidents {

@@ -2,7 +2,7 @@
 import { type Action, lightsout } from "../problems/command.ts";
 import { listed } from "../util/text/words.ts";
 
-/** What a recovery that cannot cut the power needs from an operator. It is removed when that recovery ends. */
+/** What is needed from an operator if no device can prove that a lost machine is off. */
 export interface ManualFence {
   /**
    * - `check`: no pod waits for a fence, or a fence is not allowed now. The operator is only asked to check the machine.
@@ -11,8 +11,8 @@ export interface ManualFence {
    * - `plug-in`: the fence is over, and the machine may be plugged in.
    */
   readonly stage: "check" | "unplug" | "confirmed" | "plug-in";
-  readonly cause: "no-bmc" | "silent-bmc" | "silent-outlets" | "failed-wake";
-  /** The recovery. */
+  readonly cause: "no-bmc" | "silent-bmc" | "silent-outlets" | "failed-wake" | "no-proof";
+  /** The run that works on the machine, or the last recovery. */
   readonly run: string;
   /** The pods that wait for the fence, as `namespace/name`. */
   readonly pods: readonly string[];
@@ -40,10 +40,11 @@ const causeTexts: Readonly<Record<ManualFence["cause"], string>> = {
   "silent-bmc": "Its BMC does not respond either, so Lightsout cannot cut its power",
   "silent-outlets": "Its outlets do not respond either, so Lightsout cannot cut its power",
   "failed-wake": "Wake-on-LAN did not start it, and Lightsout cannot cut its power",
+  "no-proof": "Its power method cannot confirm that it is off",
 };
 
 /** A laptop keeps running on its battery, and a VM has no cord. */
-export const unplugText = "unplug every power cord (laptop: also hold the power button until it is off; VM: stop it instead)";
+const unplugText = "unplug every power cord (laptop: also hold the power button until it is off; VM: stop it instead)";
 
 const returnsByItself = "When it is back, Lightsout returns it to service";
 

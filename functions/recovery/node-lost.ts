@@ -8,17 +8,16 @@ import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRecovery } from "../shared/steps/bring-back.ts";
 import { checkRecovered, type FinishChecks, uncordonWhenBack } from "../shared/steps/checks.ts";
 import { stayOff } from "../shared/steps/power.ts";
-import { type Before, noteBefore, proveReturned, returnToService, uncordon } from "../shared/steps/service.ts";
+import { type Before, noteBefore, returnToService, uncordon, verifyReturn } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { whyTalosIsUnchecked } from "../shared/steps/talos-health.ts";
-import type { Unplugged } from "./steps/ask-to-unplug.ts";
-import { unlessProofWasFalse } from "./steps/false-proof.ts";
+import { falseProof } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
-import { verifyLoss, verifyLossAgain } from "./steps/silence.ts";
-import { type JudgedLoss, recoverWithoutCut } from "./steps/without-cut.ts";
+import { verifyLoss } from "./steps/silence.ts";
+import { recoverWithoutCut } from "./steps/without-cut.ts";
 
 /**
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
@@ -27,7 +26,7 @@ import { type JudgedLoss, recoverWithoutCut } from "./steps/without-cut.ts";
 export default defineRunbook(
   {
     id: "node-lost",
-    revision: 6,
+    revision: 7,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     acts: ["cordon", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
@@ -66,9 +65,11 @@ export default defineRunbook(
 
     const evidence = await saveEvidence(machine, found.is !== "unplugged", step, ports);
 
-    const fence = await fenceOrAskOperator(event.data, found, evidence, step, ports);
-    if (!fence) return;
+    // If Lightsout cannot cut the power, an operator unplugs the machine. Unless the BMC responds again, the recovery ends there.
+    const loss = await recoverWithoutCut(machine, found, evidence, step, ports);
+    if (!loss) return;
 
+    const fence = await forceOffAndFreePods(event.data, loss, evidence, step, ports);
     await powerOnAfterFence(machine, fence, step, ports);
     const finishChecks = await verifyAndUncordon(machine, evidence, fence, step, ports);
     await reportRecovery(machine, fence, finishChecks, step, ports);
@@ -90,11 +91,6 @@ interface SavedEvidence {
   readonly before: Before;
   /** The DaemonSets that were ready, and must be ready again. */
   readonly daemonSets: Agents;
-}
-
-interface Fence extends Fenced {
-  /** A `Step` whose waits fail the run if the kubelet still reports from the old boot, which means that the BMC's Off was false. */
-  readonly proofCheckingStep: Step;
 }
 
 /** Lightsout powered a sleeping machine off to save energy, so its silence is no failure. */
@@ -121,49 +117,24 @@ async function saveEvidence(machine: string, readsBmc: boolean, step: Step, port
 }
 
 /**
- * Fences the machine. If Lightsout cannot cut the power, an operator unplugs the machine instead. Unless the BMC responds again, the
- * recovery ends there, and the result is `undefined`.
- */
-async function fenceOrAskOperator(
-  report: LossReport,
-  found: LossEvidence | Unplugged,
-  evidence: SavedEvidence,
-  step: Step,
-  ports: Ports,
-): Promise<Fence | undefined> {
-  const { machine } = report;
-  let judged = await recoverWithoutCut(machine, { loss: found, round: 1 }, evidence, step, ports);
-  while (judged) {
-    const fence = await forceOffAndFreePods(report, judged, evidence, step, ports);
-    if (fence) return fence;
-    // The machine is a VM that has become unreadable during the fence.
-    const round = judged.round + 1;
-    const loss = await verifyLossAgain(machine, round, step, ports, judged.loss.grace);
-    judged = await recoverWithoutCut(machine, { loss, round }, evidence, step, ports);
-  }
-  return undefined;
-}
-
-/**
  * Cordons the Node and forces the machine off. Only when the machine is confirmed off does the Node get the out-of-service taint, which lets
  * its pods and volumes move. If the machine was off already, somebody may be working on it, so powering it on may need approval.
  */
 async function forceOffAndFreePods(
   report: LossReport,
-  loss: JudgedLoss,
+  loss: LossEvidence,
   evidence: SavedEvidence,
   step: Step,
   ports: Ports,
-): Promise<Fence | undefined> {
+): Promise<Fenced> {
   const { machine, openedAt } = report;
-  const proofCheckingStep = unlessProofWasFalse(machine, evidence.before.bootId, step, ports);
+  const ifStillRuns = falseProof(machine, evidence.before.bootId, step, ports);
   const mayPowerOn = (): Promise<boolean> => askIfFoundOff(machine, openedAt, evidence.readings, step, ports);
-  const fenced = await fenceLost(machine, loss, proofCheckingStep, ports, mayPowerOn);
-  return fenced && { ...fenced, proofCheckingStep };
+  return await fenceLost(machine, loss, ifStillRuns, step, ports, mayPowerOn);
 }
 
 /** Powers the machine on once it has been off for long enough, unless somebody else has powered it on meanwhile. */
-async function powerOnAfterFence(machine: string, fence: Fence, step: Step, ports: Ports): Promise<void> {
+async function powerOnAfterFence(machine: string, fence: Fenced, step: Step, ports: Ports): Promise<void> {
   // A network boot that an earlier run has set up would reinstall the machine.
   await clearNextStart(machine, step, ports);
   if (fence.outcome === "started-by-others") return;
@@ -176,22 +147,22 @@ async function powerOnAfterFence(machine: string, fence: Fence, step: Step, port
  * the machine does not return, the run fails and operators are notified: there is no second power cycle. Returns the site's checks that can
  * only run after the uncordon.
  */
-async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fence, step: Step, ports: Ports): Promise<FinishChecks> {
+async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fenced, step: Step, ports: Ports): Promise<FinishChecks> {
   const { before, daemonSets } = evidence;
-  await proveReturned(machine, fence.proofCheckingStep, ports, before.bootId, before.system);
+  await verifyReturn(machine, before, step, ports, falseProof(machine, before.bootId, step, ports, fence));
   const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
   await uncordon(machine, step, ports);
   return finishChecks;
 }
 
-const results: Readonly<Record<Fence["outcome"], string>> = {
+const results: Readonly<Record<Fenced["outcome"], string>> = {
   "forced-off": "it was power-cycled",
   "found-off": "it was found off, and was powered on",
   "started-by-others": "it was off, and somebody else powered it on",
 };
 
 /** Writes a Kubernetes Event for the Node, runs the last checks, and sets the run's result. */
-async function reportRecovery(machine: string, fence: Fence, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
+async function reportRecovery(machine: string, fence: Fenced, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
   const wasStartedByOthers = fence.outcome === "started-by-others";
   const message = `${wasStartedByOthers ? "verified" : "brought back and verified"} by run ${step.self.run}`;
   const unchecked = await step.run("report", async (signal) => {

@@ -1,4 +1,4 @@
-import { explain, listed, neverNeedless, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
+import { explain, isUnattended, listed, neverNeedless, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRecoverEach } from "../shared/previews/fleet.ts";
 import { dispatch } from "../shared/steps/dispatch.ts";
@@ -7,7 +7,7 @@ import { dispatch } from "../shared/steps/dispatch.ts";
 export default defineRunbook(
   {
     id: "recover-each",
-    revision: 4,
+    revision: 5,
     on: recoveriesRequested,
     timeout: "7d",
     traits: {
@@ -29,6 +29,11 @@ export default defineRunbook(
       kinds: ["fleet"],
       needed: false,
     });
+    // The first machine may wait for its repair for days, and the pods of the others must not wait for that.
+    if (!isUnattended({ event }))
+      await step.run("note the request", async () => {
+        for (const machine of machines) await ports.manualFences.noteRequest(machine);
+      });
     for (const [index, machine] of machines.entries()) {
       const stop = (why: string): never => {
         const list = (names: readonly string[]) => names.join(", ") || "none";

@@ -1,4 +1,4 @@
-import { nodeReady, nodeRetired, recoveryRequested } from "#events";
+import { isUnattended, nodeReady, nodeRetired, recoveryRequested } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { finishingRecovery } from "../shared/steps/bring-back.ts";
 import nodeLost from "./node-lost.ts";
@@ -10,7 +10,7 @@ import nodeLost from "./node-lost.ts";
 export default defineRunbook(
   {
     id: "recover",
-    revision: 6,
+    revision: 7,
     ifInterrupted: finishingRecovery,
     on: recoveryRequested,
     acts: nodeLost.acts,
@@ -34,6 +34,7 @@ export default defineRunbook(
   },
   async ({ event, step, ports }) => {
     const loss = await step.read("what is known of its loss", async () => (await ports.history.loss(event.data.machine)) ?? null);
+    if (!isUnattended({ event })) await step.run("note the request", () => ports.manualFences.noteRequest(event.data.machine));
     // Skip the grace period: the operator who made the request has already given the machine time to come back by itself.
     const inventory = { ...ports.inventory, patience: () => "1s" as const, learnPatience: undefined };
     await nodeLost.handler({ event: { ...event, data: { ...event.data, ...loss } }, step, ports: { ...ports, inventory } as never });

@@ -42,7 +42,9 @@ test("in a quiet hour, the controllers that read no device run only for their re
   const { rig, rounds } = await startQuiet();
   await rig.clock.sleep(hours);
   const resting =
-    "expiry storms late-leases evictions proofs late-returns cordons firmware firmware-drift attestations crashes drift repair".split(" ");
+    "expiry storms late-leases evictions proofs manual-fences late-returns cordons firmware firmware-drift attestations crashes drift repair".split(
+      " ",
+    );
   for (const name of resting) {
     expect(rounds[name], name).toBeGreaterThanOrEqual(Math.floor(hours / resyncMs));
     expect(rounds[name], name).toBeLessThanOrEqual(Math.ceil(hours / resyncMs));

@@ -57,7 +57,7 @@ export interface Rig {
 }
 
 interface RigOptions extends FakeWorldOptions, SiteOptions {
-  /** Starts the product's controllers: all, or those with these names. Without it, only open incidents are retried. */
+  /** Starts the product's controllers: all, or those with these names. Without it, open incidents are only retried, and offered the manual fence. */
   watch?: boolean | readonly string[];
   /** Changes or leaves out controllers, instead of the choice by `watch`. */
   adapt?: ReturnType<typeof only>;
@@ -79,7 +79,7 @@ export async function startRig(options: RigOptions): Promise<Rig> {
   const { guardsOver, ports, worker } = site;
   const { runtime, runs } = worker;
   await worker.start();
-  const names = options.watch === true ? undefined : ["incidents", ...(options.watch || [])];
+  const names = options.watch === true ? undefined : ["incidents", "manual-fences", ...(options.watch || [])];
   const controllers: ControllerOptions = { adapt: options.adapt ?? only(names) };
   let stopRunning = await startControllers(site, controllers);
   const stopControllers = async () => stopRunning();

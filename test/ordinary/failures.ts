@@ -1,7 +1,9 @@
 // Each ordinary failure with each power method.
+import { memoize } from "#events";
+import type { Hardware } from "./hardware.ts";
 import { type Failure, type Method, playOutage } from "./outage.ts";
-import { login, minutes } from "./rig.ts";
-import { defineTable } from "./table.ts";
+import { login, minutes, type Story } from "./rig.ts";
+import { brokenAmong, defineTable, type Outcome } from "./table.ts";
 
 /** Unlike a cord that the operator has pulled, this cannot be ended early. The cord and the supply of a VM are those of its host. */
 const noPower: Failure = { hitsHost: true, begin: ({ setSupply }) => setSupply(false), end: ({ setSupply }) => setSupply(true) };
@@ -23,6 +25,58 @@ export const failures = {
   },
 } satisfies Record<string, Failure>;
 
+const repairFromMs = 20 * minutes;
+
+function setStrip({ box, setSupply }: Hardware, works: boolean): void {
+  setSupply(works);
+  for (const outlet of box.outlets) outlet.silent = !works;
+}
+
+/** Failures in two parts. Only the workers' table has them. */
+const compoundFailures = {
+  "BMC dies after the verdict": {
+    ...noPower,
+    begin: (_, { box }) => box.hang(),
+    afterVerdict: ({ setSupply }) => setSupply(false),
+    forMs: 20 * minutes,
+  },
+  "supply, then setup": {
+    hitsHost: true,
+    async begin({ box, setCord, setSupply }, { clock }) {
+      setSupply(false);
+      await clock.sleep(repairFromMs);
+      box.host.neverBoots = true;
+      setCord(true);
+      setSupply(true);
+    },
+    end({ box }) {
+      box.host.neverBoots = false;
+      box.press("off");
+      box.press("on");
+    },
+    repairFromMs,
+    forMs: repairFromMs + 10 * minutes,
+  },
+  "cordoned, then off": {
+    begin({ box }) {
+      box.node.unschedulable = true;
+      box.press("off");
+    },
+    end({ box }) {
+      box.node.unschedulable = false;
+      box.press("on");
+    },
+    forMs: 20 * minutes,
+  },
+  "strip of two": {
+    hitsHost: true,
+    alsoHits: "w-02",
+    begin: (one) => setStrip(one, false),
+    end: (one) => setStrip(one, true),
+    forMs: 25 * minutes,
+  },
+} satisfies Record<string, Failure>;
+
 export const methods = {
   quick: {},
   slow: { conditions: { requestMs: 2500 } },
@@ -34,12 +88,23 @@ export const methods = {
   "Proxmox VM": { proxmox: { hosts: { pve1: ["w-01"], pve2: ["cp-01"], pve3: [] }, onboot: true } },
 } satisfies Record<string, Method>;
 
+const withoutPowerMethod = memoize((failure: Failure) => playOutage(failure, methods.none));
+
+/** A power method may delay the pods by three minutes, and by five more for each further answer that it needs before they run. */
+async function playAgainstNone(failure: Failure, method: Method, story?: Story): Promise<Outcome> {
+  const none = await withoutPowerMethod(failure);
+  const outcome = method === methods.none && !story ? none : await playOutage(failure, { ...method, story });
+  const allowedMs = (3 + 5 * Math.max(0, outcome.answersForPods - none.answersForPods)) * minutes;
+  const isWorse = outcome.podsAt > none.podsAt + allowedMs;
+  return { ...outcome, broken: [...outcome.broken, ...brokenAmong({ "worse than no power method": isWorse })] };
+}
+
 export const workerFailures = defineTable<Failure, Method>({
   name: "failures",
   caption: "Minutes from a worker's failure until both of its pods run again. The operator's actions are in brackets.",
-  rows: failures,
+  rows: { ...failures, ...compoundFailures },
   columns: methods,
-  play: (failure, method, story) => playOutage(failure, { ...method, story }),
+  play: playAgainstNone,
 });
 
 /** One worker is enough to take the pods, and each machine costs time. */

@@ -1,5 +1,5 @@
 // What an obedient and truthful operator does with advice, in the tables and in the simulation. Nothing here reads a sentence.
-import { commandText, confirmOffCommand, createIncidents, createRuns, type ManualCode, type Suggestion } from "#events";
+import { createRuns, type ManualCode, type Suggestion } from "#events";
 import { cannotBeCut } from "#functions/shared/rules/ways.ts";
 import { trueOutcome } from "#test/simulate/people.ts";
 import type { Scene } from "#test/simulate/scene.ts";
@@ -54,22 +54,17 @@ const manualWork: Partial<Record<ManualCode, ManualWork>> = {
 };
 
 /**
- * Does what the approval request for a wake asks, because Wake-on-LAN starts only a machine that is off. A hung machine is fenced if the
- * request offers that, and is otherwise powered off. Returns whether the request is still to be approved.
+ * Does what the approval request for a wake asks, because Wake-on-LAN starts only a machine that is off: a hung machine is powered off.
+ * Returns whether the request is still to be approved.
  */
 export async function prepareWake(machine: string, workplace: Workplace): Promise<boolean> {
-  const hardware = workplace.hardwareOf(machine);
-  const { box, isDead } = hardware;
-  if (!cannotBeCut(box.facts) || box.power() === "off" || !isDead()) return true;
-  if ((await createIncidents(workplace.store).of(machine))?.fenceRequest === undefined) {
+  const { box, isDead, isPluggedIn } = workplace.hardwareOf(machine);
+  if (!cannotBeCut(box.facts)) return true;
+  if (box.power() === "on" && isDead()) {
     workplace.onWork(machine, "powers off");
     box.press("off");
-    return true;
   }
-  unplug(hardware, workplace);
-  const action = confirmOffCommand(machine);
-  await workplace.type({ is: "command", text: commandText(action), action });
-  return false;
+  return isPluggedIn();
 }
 
 async function reportOutcome(commands: readonly SuggestedCommand[], workplace: Workplace): Promise<void> {

@@ -17,8 +17,11 @@ export interface Hardware {
 export function wireUp(box: FakeMachine): Hardware {
   const { feed, hang } = box;
   const chain = { outlet: true, cord: true, supply: true };
+  const { standby } = box.host.watts;
   const switchOf = (part: keyof typeof chain) => (isLive: boolean, byLightsout?: boolean) => {
     chain[part] = isLive;
+    // The fake meter shows the standby load whenever its outlet is on, even if no power reaches the machine.
+    if (part !== "outlet") box.host.watts = { ...box.host.watts, standby: chain.cord && chain.supply ? standby : 0 };
     feed(chain.outlet && chain.cord && chain.supply, byLightsout);
   };
   box.feed = switchOf("outlet");

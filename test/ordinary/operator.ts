@@ -1,6 +1,7 @@
 // The operator of the tables, who sees only the phone.
 import type { Message } from "#adapters/chat/port.ts";
-import { follow, prepareWake, type Workplace } from "./follow.ts";
+import { cannotBeCut } from "#functions/shared/rules/ways.ts";
+import { follow, manualStepOf, prepareWake, type Workplace } from "./follow.ts";
 import type { Hardware } from "./hardware.ts";
 import { minutes, type OrdinaryRig, onCall } from "./rig.ts";
 
@@ -46,9 +47,17 @@ export function startOperator(
     },
   };
   const answer = async (message: Message) => {
-    await follow(message.advice ?? [], workplace);
+    const { advice = [] } = message;
     const approval = approvalOf(message);
-    if (!approval || !(await prepareWake(box.name, workplace))) return;
+    const answered = log.answers.length;
+    // The operator checks the machines of a mass failure, and overrides the pause for a dead one.
+    const override = advice.find((one) => one.is === "command" && one.action?.verb === "recover" && one.action.target);
+    if (override && manualStepOf(advice)?.code === "other" && workplace.hardwareOf(override.action.target).isDead())
+      await workplace.type(override);
+    // A wake is less work than a manual fence, so it is tried once on a machine that is off.
+    else if (!(approval && cannotBeCut(box.facts) && box.power() === "off" && !log.answers.includes("approve")))
+      await follow(advice, workplace);
+    if (!approval || log.answers.slice(answered).includes("attest") || !(await prepareWake(box.name, workplace))) return;
     record(approval.label, approval.does);
     await phones.press(onCall, message, approval.label);
   };

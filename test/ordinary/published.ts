@@ -14,6 +14,10 @@ export const published = {
       "link, 10 min": "has no network for 10 minutes",
       "kubelet dead": "loses its kubelet",
       "never boots": "hangs and never boots again",
+      "BMC dies after the verdict": "hangs, and loses power as its recovery begins",
+      "supply, then setup": "gets a new power supply, and waits in its firmware setup",
+      "cordoned, then off": "is cordoned, and turned off without a drain",
+      "strip of two": "shares a dead power strip with another worker",
     },
     columns: {
       quick: "BMC",

@@ -178,13 +178,14 @@ export const incident = component<Incident>()(
       manualFence: z
         .strictObject({
           stage: z.enum(["check", "unplug", "confirmed", "plug-in"]),
-          cause: z.enum(["no-bmc", "silent-bmc", "silent-outlets", "failed-wake"]),
+          cause: z.enum(["no-bmc", "silent-bmc", "silent-outlets", "failed-wake", "no-proof"]),
           run: z.string(),
           pods: z.array(z.string()).describe("the pods that wait for the fence"),
           obstacle: text.describe("why the fence is not allowed now"),
         })
         .exactOptional()
         .describe("what the recovery needs from an operator, if it cannot cut the power"),
+      isRequested: z.literal(true).exactOptional().describe("an operator has requested the recovery"),
       fenceRequest: text.describe("the recovery that has asked an operator to unplug the machine"),
     })
     .describe("an unresponsive machine, from leaving Ready until its verified return; times are Unix time in milliseconds"),

@@ -35,3 +35,6 @@ export interface OutletAbout {
   /** Settings by which the outlet switches by itself, such as `auto_off after 3600 s`. */
   readonly timers: readonly string[];
 }
+
+/** The meter of an outlet without a load shows less than this. */
+export const leakWatts = 1;

@@ -1,6 +1,6 @@
 import { type Clock, DeviceError, ignoreDeviceFailure, UnsupportedError, withDeadline, withinOr } from "#events";
 import type { Inventory } from "../../inventory/port.ts";
-import { type Capability, noMains, type Power, type PowerStatus, type Powers } from "../port.ts";
+import { type Capability, mainsOn, noMains, type Power, type PowerStatus, type Powers } from "../port.ts";
 import { unsupportedPower } from "../unsupported.ts";
 import type { Mains, Outlet } from "./port.ts";
 
@@ -103,7 +103,7 @@ function withBmcTimeout<Answer>(
 async function stateOf(outlets: readonly Outlet[], signal: AbortSignal | undefined): Promise<PowerStatus> {
   const answers = await Promise.allSettled(outlets.map((outlet) => outlet.state(signal)));
   const states = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-  if (states.some(({ state }) => state === "on")) return { state: "on", raw: "mains on" };
+  if (states.some(({ state }) => state === "on")) return { state: "on", raw: mainsOn };
   const failed = answers.find((answer) => answer.status === "rejected");
   if (failed) throw failed.reason;
   const unknown = states.filter(({ state }) => state === "unknown");

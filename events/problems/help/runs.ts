@@ -122,7 +122,14 @@ export const runHelp = {
   "second-writer": {
     meaning: "A pod uses a ReadWriteOnce volume to which an unfenced machine may still be writing. This can corrupt the volume.",
     causes: "The old pod was force-deleted, or the storage driver does not enforce ReadWriteOnce.",
-    steps: [step("Stop the old copy at once", "lightsout power off <machine> --fence"), step("Check the data on the volume")],
+    steps: [
+      step("Stop the old copy at once", "lightsout power off <machine> --fence"),
+      step(
+        "If no device can power the machine off, unplug it and confirm that",
+        'lightsout attest <machine> off --reason "it is unplugged"',
+      ),
+      step("Check the data on the volume"),
+    ],
   },
   "eviction-limit": {
     meaning:

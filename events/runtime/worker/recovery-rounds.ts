@@ -6,7 +6,7 @@ import { type Entry, journalSubject, readJournal, runIdOf } from "../../runs/jou
 import { hasActed, hasCut, lastDisruption, waitsFor } from "../../runs/journal-queries.ts";
 import { isEndedByPerson, outcomeOfEnd } from "../../runs/outcome.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
-import { type Incident, incidentEventId, isRecovery, setManualFence } from "../../state/incidents.ts";
+import { changeIncident, type Incident, incidentEventId, isRecovery, withoutManualFence } from "../../state/incidents.ts";
 import { isLeftHalfInstalled } from "../../state/ledger.ts";
 import type { Stop } from "../../store/store.ts";
 import { minuteMs } from "../../util/duration.ts";
@@ -21,10 +21,11 @@ const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime
 
 /** Emits the event for an incident's current round. The same round never starts two runs. */
 export async function emitRound(runtime: Pick<RuntimeContext, "bus" | "site">, incident: Incident): Promise<void> {
-  const { machine, id, round, reason } = incident;
+  const { machine, id, round, reason, manualFence } = incident;
+  const confirmed = manualFence?.stage === "confirmed";
   await runtime.bus.publish(
     nodeLost,
-    { machine, incident: id, round, reason, openedAt: new Date(incident.openedAt).toISOString() },
+    { machine, incident: id, round, reason, openedAt: new Date(incident.openedAt).toISOString(), ...(confirmed && { confirmed }) },
     { id: incidentEventId(incident), source: sourceOf(runtime) },
   );
 }
@@ -186,6 +187,18 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Sel
   await forEachConcurrently(machines, atOnce, begin);
 }
 
+/** Starts one round for an operator's confirmation that the machine is off, even if a recovery is open or the machine is quarantined. */
+export async function startConfirmedRound(runtime: RuntimeContext, runs: Runs, machine: string): Promise<void> {
+  const [incident, given] = await Promise.all([runtime.incidents.of(machine), runtime.settings.attestation(machine, runtime.clock.now())]);
+  if (incident?.state !== "open" || !given) return;
+  const hasRun = await begun(runtime, incident);
+  const since = Date.parse(given.since);
+  const isAnswer = (run: RunSummary): boolean => run.event.id === incidentEventId(incident) && Date.parse(run.startedAt) >= since;
+  if ((await runs.since(since, machine)).some(isAnswer)) return;
+  const next = hasRun ? await runtime.incidents.nextRound(machine, incident.round) : incident;
+  if (next) await emitRound(runtime, next);
+}
+
 /** Whether a person has ordered a reinstallation since the machine was lost. That run may be waiting for an approval. */
 async function isBeingReinstalled(
   { claims, specs }: Pick<RuntimeContext, "claims" | "specs">,
@@ -255,8 +268,14 @@ export async function endRound(
   { key: machine, run }: RunName,
   entries: readonly Entry[],
 ): Promise<void> {
-  await setManualFence(runtime.store, machine, {}, run);
   const end = entries.at(-1);
+  const isUnfinished = end?.is === "finished" && ["failed", "refused", "superseded"].includes(end.status);
+  await changeIncident(runtime.store, machine, (open) => {
+    const { run: owner = open.fenceRequest, stage } = open.manualFence ?? {};
+    // The pods are still stuck, so the request to the operator outlasts the run.
+    const isKept = isUnfinished && (stage === "unplug" || stage === "confirmed");
+    return owner === run && !isKept ? withoutManualFence(open) : open;
+  });
   if (end?.is !== "finished" || end.status === "ok" || end.status === "superseded") return;
   const { at, position = Number.POSITIVE_INFINITY, reason = end.status, status } = end;
   if (isEndedByPerson(outcomeOfEnd(end))) await runtime.incidents.end(machine, `${status}: ${reason}`, { at, position });

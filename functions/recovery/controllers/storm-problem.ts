@@ -39,8 +39,13 @@ export async function stormProblem(
     (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
   );
   const records = { ...site, paused: new Set(machines) };
-  const first = machines.find((name) => needsPerson(nextAction(name, records)));
-  const advice = nextActionOfGroup(machines, records);
+  const waitsForRequest = (name: string): boolean => {
+    const { isRequested, manualFence } = site.incidents.get(name) ?? {};
+    return !isRequested && Boolean(manualFence?.pods.length);
+  };
+  const byNeed = machines.toSorted((one, other) => Number(waitsForRequest(other)) - Number(waitsForRequest(one)));
+  const first = byNeed.find((name) => needsPerson(nextAction(name, records)));
+  const advice = nextActionOfGroup(byNeed, records);
   // The check of the shared cause replaces this machine's manual step, so a command that must follow other work is left out.
   const mayRecover = first !== undefined && !advice.manual && advice.commands.some((command) => isCommand(command, "recover", first));
   const forFirst =

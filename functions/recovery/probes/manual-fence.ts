@@ -1,6 +1,6 @@
 // The readings of a recovery that cannot cut the power. None of them waits for the timeout of a dead BMC.
-import type { PowerStatus, Powers } from "#adapters/power/port.ts";
-import { ifAnswered, raceAbort, withTimeout } from "#events";
+import { mainsOn, type PowerStatus, type Powers } from "#adapters/power/port.ts";
+import { ifAnswered, type ManualFence, minuteMs, raceAbort, withTimeout } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { whatAnswersOn } from "../../shared/probes/mains.ts";
 import { findStuckPods } from "../rules/stuck-pods.ts";
@@ -25,6 +25,17 @@ export async function readStuckPods(machine: string, { cluster }: Ports, signal:
   return (await cluster.attachments(machine, signal, { exceptTolerating: true })).map((name) => `volume ${name}`).toSorted();
 }
 
+/** Reads what an operator is asked to free, at most once a minute. A pod that was replaced too early needs the fence too. */
+export function createStuckPodsReader(machine: string, ports: Ports): (signal: AbortSignal) => Promise<readonly string[]> {
+  const { history, manualFences } = ports;
+  let last: { readonly pods: readonly string[]; readonly readAt: number } | undefined;
+  return async (signal) => {
+    if (!last || history.mono() - last.readAt >= minuteMs)
+      last = { pods: await readStuckPods(machine, ports, signal), readAt: history.mono() };
+    return last.pods.length > 0 ? last.pods : (await manualFences.secondWriters(machine)).map((name) => `the old copy of ${name}`);
+  };
+}
+
 /** What shows that the machine is running; `undefined` if nothing does. */
 export async function signOfLife(machine: string, ports: Ports, signal: AbortSignal | undefined): Promise<string | undefined> {
   const service = await whatAnswersOn(machine, ports, signal);
@@ -34,13 +45,20 @@ export async function signOfLife(machine: string, ports: Ports, signal: AbortSig
 }
 
 /** Why the operator's confirmation allows no fence now; `null` if it does. Ends a confirmation that a reading contradicts. */
-export async function whyUnconfirmed(machine: string, ports: Ports, signal: AbortSignal): Promise<string | null> {
+export async function whyUnconfirmed(
+  machine: string,
+  cause: ManualFence["cause"],
+  ports: Ports,
+  signal: AbortSignal,
+): Promise<string | null> {
   const { manualFences, power } = ports;
   // This reading has no signal, so that the late On of a slow BMC still ends the attestation.
   const reading = ifAnswered(() => power.of(machine).state());
   const [life, status] = await Promise.all([signOfLife(machine, ports, signal), ifQuick(reading, signal)]);
   if ((await manualFences.attestation(machine)) !== "confirms") return "the confirmation that it is off is no longer valid";
-  const contradiction = life ?? (status && !status.attested ? `its power can be read again (${status.raw})` : null);
+  // A device that has responded all along may agree with the operator. An outlet with a load has already ended the attestation.
+  const agrees = status?.attested || (cause === "no-proof" && (status?.state === "off" || status?.raw === mainsOn));
+  const contradiction = life ?? (status && !agrees ? `its power can be read again (${status.raw})` : null);
   if (contradiction !== null) await manualFences.endAttestation(machine, contradiction);
   return contradiction;
 }
@@ -53,7 +71,10 @@ export function confirmedPowers(ports: Ports): Powers {
     const life = await signOfLife(machine, ports, signal);
     if (life !== undefined) return { state: "on", raw: `on: ${life}` };
     const status = await ifAnswered(() => ports.power.of(machine).state(signal));
-    return status && !status.attested ? status : { state: "unknown", raw: "unknown: the confirmation is no longer valid" };
+    // Only the confirmation proves Off here, because the device may be one whose Off is not trusted.
+    return status?.state === "on" && status.raw !== mainsOn
+      ? status
+      : { state: "unknown", raw: "unknown: the confirmation is no longer valid" };
   };
   return { of: (machine, why) => ({ ...ports.power.of(machine, why), state: (signal) => stateOf(machine, signal) }) };
 }

@@ -5,18 +5,15 @@ import { manualFencePrefix, plugInWait } from "../../shared/rules/journals.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
 import { releaseStorage, StartedWhileFencedError } from "../../shared/steps/release-storage.ts";
 import { uncordon } from "../../shared/steps/service.ts";
-import { outageAttempts, prefixed, unlessNeedless } from "../../shared/steps/steps.ts";
+import { type FailIf, outageAttempts, prefixed, unlessNeedless, untilOrFail } from "../../shared/steps/steps.ts";
 import { confirmedPowers, readStuckPods, signOfLife, whyUnconfirmed } from "../probes/manual-fence.ts";
 import type { Unplugged } from "./ask-to-unplug.ts";
 
-/** The confirmation has expired, was withdrawn or was contradicted before the taint was set. */
-class LapsedError extends Error {}
-
 /** Makes an action send nothing unless the confirmation is still valid. */
-function whileConfirmed(act: Act, ports: Ports): Act {
+function whileConfirmed(act: Act, { cause }: Unplugged, ports: Ports): Act {
   const { machine, verb } = act;
   return {
-    ...unlessNeedless((signal) => whyUnconfirmed(machine, ports, signal), act),
+    ...unlessNeedless((signal) => whyUnconfirmed(machine, cause, ports, signal), act),
     async perform(permit) {
       try {
         return await act.perform(permit);
@@ -36,41 +33,40 @@ function whileConfirmed(act: Act, ports: Ports): Act {
  *
  * @param round tells the steps of one confirmation from those of the next
  */
-export async function freePodsOfUnplugged(machine: string, round: number, run: Step, ports: Ports): Promise<boolean> {
+export async function freePodsOfUnplugged(
+  machine: string,
+  loss: Unplugged,
+  round: number,
+  failIf: FailIf,
+  run: Step,
+  ports: Ports,
+): Promise<boolean> {
   const step = prefixed(run, `${manualFencePrefix}${round}: `);
-  const confirmedStep: Step = {
-    ...step,
-    async act(name, act, options) {
-      const outcome = await step.act(name, whileConfirmed(act, ports), options);
-      const wasNeverSent = outcome.result === "left-undone" && outcome.failure === undefined && !outcome.isUnconfirmed;
-      if (outcome.code === "not-needed" || wasNeverSent) throw new LapsedError();
-      return outcome;
-    },
-  };
+  const checked = (act: Act): Act => whileConfirmed(act, loss, ports);
+  await cordonLost(machine, step, ports, checked);
   try {
-    await cordonLost(machine, confirmedStep, ports);
-    await releaseStorage(machine, confirmedStep, { ...ports, power: confirmedPowers(ports) });
-    return true;
+    if (await releaseStorage(machine, step, { ...ports, power: confirmedPowers(ports) }, { checked, failIf })) return true;
   } catch (error) {
     if (error instanceof StartedWhileFencedError) return true;
-    if (!(error instanceof LapsedError)) throw error;
-    if (!step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
-    return false;
+    throw error;
   }
+  if (step.left("cordon") && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+  return false;
 }
 
 /** Ends the confirmation's authority, tells the operator to plug the machine in, and waits without a deadline until it responds. */
-export async function untilPluggedIn(machine: string, { cause }: Unplugged, step: Step, ports: Ports): Promise<void> {
+export async function untilPluggedIn(machine: string, { cause }: Unplugged, failIf: FailIf, step: Step, ports: Ports): Promise<void> {
   const { manualFences } = ports;
+  await step.run("use up the confirmation", () => manualFences.markUsed(machine), { attempts: outageAttempts });
   let pods: readonly string[] | undefined;
   const responds = async (signal: AbortSignal): Promise<string> => {
     const life = await signOfLife(machine, ports, signal);
     if (life !== undefined) return life;
     if (pods?.length !== 0) pods = await readStuckPods(machine, ports, signal);
-    await manualFences.set(machine, { manualFence: { stage: "plug-in", cause, run: step.self.run, pods } });
+    await manualFences.offer(machine, { stage: "plug-in", cause, run: step.self.run, pods });
     throw new StalledError("an operator must plug it in and power it on");
   };
-  const life = await step.until(plugInWait, responds, {
+  const life = await untilOrFail(failIf, step, plugInWait, responds, {
     every: "15s",
     within: noDeadline,
     paused: true,
@@ -78,7 +74,7 @@ export async function untilPluggedIn(machine: string, { cause }: Unplugged, step
     wakeOn: nodeReady,
   });
   const endFence = async (): Promise<void> => {
-    await manualFences.set(machine, {});
+    await manualFences.offer(machine, undefined);
     if (await manualFences.attestation(machine)) await manualFences.endAttestation(machine, `it is back: ${life}`);
   };
   await step.run("end the manual fence", endFence, { attempts: outageAttempts });

@@ -1,4 +1,4 @@
-import { type ActOutcome, commandText, confirmOffCommand, listed, minuteMs, type Step, unplugText } from "#events";
+import { type ActOutcome, minuteMs, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { graceMsOf } from "../../shared/probes/watcher.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
@@ -6,8 +6,7 @@ import { isInMaintenance } from "../../shared/steps/maintenance.ts";
 import { powerOn } from "../../shared/steps/power.ts";
 import { nodeIfReachable } from "../../shared/steps/restarted.ts";
 import { orBackInService } from "../../shared/steps/service.ts";
-import { prefixed } from "../../shared/steps/steps.ts";
-import { readStuckPods } from "../probes/manual-fence.ts";
+import { prefixed, unlessNeedless } from "../../shared/steps/steps.ts";
 
 /** A requested recovery has no grace period, but its machine needs time to boot too. */
 const leastBootMs = 3 * minuteMs;
@@ -32,30 +31,22 @@ export async function wakeLost(machine: string, run: Step, ports: Ports): Promis
       if ((await nodeIfReachable(machine, ports, signal))?.ready === "true") return "back";
       return (await isAttested()) ? "down" : null;
     };
-    const ask = await wakeQuestion(machine, step, ports);
+    const ask = wakeQuestion(machine);
     const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
     await orBackInService(machine, step, ports, () => step.approve("look at it", question));
     const found = await step.read("see what has become of it", look);
     if (found) return found;
   }
   const bootMs = await step.read("how long it may take to return", async () => Math.max(leastBootMs, await graceMsOf(machine, ports)));
-  const { result } = await step.act("power on", { ...powerOn(machine, ports), settle: `${bootMs}ms`, within: "1m" }, { attempts: 1 });
-  return afterWake[result];
+  const whyNot = async (): Promise<string | null> => ((await isAttested()) ? "an operator has confirmed that it is off" : null);
+  const wake = unlessNeedless(whyNot, { ...powerOn(machine, ports), settle: `${bootMs}ms`, within: "1m" });
+  const { code, result } = await step.act("power on", wake, { attempts: 1 });
+  return code === "not-needed" ? "down" : afterWake[result];
 }
 
 const afterWake = { done: "woken", already: "back", "left-undone": "down" } as const satisfies Record<ActOutcome["result"], string>;
 
-/** An operator who finds the machine hung or dead need not wait for a wake to fail, so the question also offers the manual fence. */
-async function wakeQuestion(machine: string, step: Step, ports: Ports): Promise<string> {
-  const { manualFences } = ports;
-  const stuck = await step.run("offer a manual fence", async (signal) => {
-    const pods = await readStuckPods(machine, ports, signal);
-    if (pods.length === 0 || (await manualFences.obstacle(machine))) return null;
-    await manualFences.set(machine, { fenceRequest: step.self.run });
-    return listed(pods);
-  });
+function wakeQuestion(machine: string): string {
   const state = `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached`;
-  const ask = `${state}. Lightsout can only wake it. Check it first, because somebody may be working on it. Wake it now?`;
-  if (stuck === null) return `${ask} If it is hung, power it off manually first`;
-  return `${ask} If it is hung or dead, do not approve: ${unplugText}, then free ${stuck} with ${commandText(confirmOffCommand(machine))}`;
+  return `${state}. Lightsout can only wake it. Check it first, because somebody may be working on it. Wake it now? If it is hung, power it off manually first`;
 }

@@ -3,10 +3,10 @@ import type { Ports } from "../../shared/define/define.ts";
 import type { Agents } from "../../shared/rules/journals.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
 import { checkRecovered } from "../../shared/steps/checks.ts";
-import { type Before, proveReturned, uncordon } from "../../shared/steps/service.ts";
+import { type Before, uncordon, verifyReturn } from "../../shared/steps/service.ts";
 import { inAnyBoot } from "../../shared/steps/takes-pods.ts";
 import type { Unplugged } from "./ask-to-unplug.ts";
-import { unlessProofWasFalse } from "./false-proof.ts";
+import { falseProof } from "./false-proof.ts";
 import { freePodsOfUnplugged, untilPluggedIn } from "./manual-fence.ts";
 import { type LossWithGrace, verifyLossAgain } from "./silence.ts";
 import { wakeLost } from "./wake-lost.ts";
@@ -17,51 +17,50 @@ interface Expected {
   readonly daemonSets: Agents;
 }
 
-/** A verdict on a lost machine. Each new verdict of a run has the next `round`, which tells its steps from earlier ones. */
-export interface JudgedLoss<Loss = LossWithGrace> {
-  readonly loss: Loss;
-  readonly round: number;
-}
-
 /**
  * Recovers a machine whose power Lightsout cannot cut: with one Wake-on-LAN, or with an operator as the fence. Returns the loss if the
  * ordinary recovery must continue instead, and `undefined` if the machine is back in service.
  */
 export async function recoverWithoutCut(
   machine: string,
-  found: JudgedLoss<LossWithGrace | Unplugged>,
+  found: LossWithGrace | Unplugged,
   expected: Expected,
   step: Step,
   ports: Ports,
-): Promise<JudgedLoss | undefined> {
-  let { loss, round } = found;
-  if (cannotBeCut(ports.inventory.machine(machine))) {
+): Promise<LossWithGrace | undefined> {
+  let loss = found;
+  // Each new verdict has the next round, which tells its steps from earlier ones.
+  let round = 1;
+  if (loss.is !== "unplugged" && cannotBeCut(ports.inventory.machine(machine))) {
     const result = await wakeLost(machine, step, ports);
     if (result !== "down") return await returnUnfenced(machine, result === "woken", expected, step, ports);
     loss = await verifyLossAgain(machine, ++round, step, ports);
   }
   while (loss.is === "unplugged") {
-    const checkingStep = unlessProofWasFalse(machine, expected.before.bootId, step, ports, true);
-    if (loss.isFenced || (await freePodsOfUnplugged(machine, round, checkingStep, ports))) {
-      await untilPluggedIn(machine, loss, checkingStep, ports);
-      await returnVerified(machine, expected, checkingStep, ports);
+    const ifStillRuns = falseProof(machine, expected.before.bootId, step, ports, { isManual: true, wasTainted: true });
+    if (loss.isFenced || (await freePodsOfUnplugged(machine, loss, round, ifStillRuns, step, ports))) {
+      await untilPluggedIn(machine, loss, ifStillRuns, step, ports);
+      await verifyReturn(machine, expected.before, step, ports, ifStillRuns);
+      await checkAndUncordon(machine, expected.daemonSets, step, ports);
       step.endsAs(undefined, "an operator unplugged it and started it again");
       return undefined;
     }
     loss = await verifyLossAgain(machine, ++round, step, ports);
   }
-  return loss.is === "returned" ? await returnUnfenced(machine, false, expected, step, ports) : { loss, round };
+  return loss.is === "returned" ? await returnUnfenced(machine, false, expected, step, ports) : loss;
 }
 
 /** The machine may only have been disconnected from the network, so a new boot is not required. */
 async function returnUnfenced(machine: string, wasWoken: boolean, { daemonSets }: Expected, step: Step, ports: Ports): Promise<undefined> {
-  await returnVerified(machine, { before: { bootId: null, system: null }, daemonSets: inAnyBoot(Object.keys(daemonSets)) }, step, ports);
+  await verifyReturn(machine, { bootId: null, system: null }, step, ports);
+  await checkAndUncordon(machine, inAnyBoot(Object.keys(daemonSets)), step, ports);
   if (wasWoken) step.endsAs(undefined, "it was woken");
   else step.endsAs("needless", "it came back by itself");
 }
 
-async function returnVerified(machine: string, { before, daemonSets }: Expected, step: Step, ports: Ports): Promise<void> {
-  await proveReturned(machine, step, ports, before.bootId, before.system);
+/** A quarantined machine stays cordoned. `late-return` ends a quarantine for a failed boot, and an operator ends any other. */
+async function checkAndUncordon(machine: string, daemonSets: Agents, step: Step, ports: Ports): Promise<void> {
+  if (await step.read("check for a quarantine", () => ports.manualFences.isQuarantined(machine))) return;
   const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
   await uncordon(machine, step, ports);
   await finishChecks();

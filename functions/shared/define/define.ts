@@ -86,9 +86,8 @@ export interface Ports {
 }
 
 /** The ports that public fragments accept, and all code that they call. */
-export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines" | "manualFences">, ExtendedPorts {
+export interface PublicPorts extends Omit<Ports, keyof ExtendedPorts | "baselines">, ExtendedPorts {
   readonly baselines?: Baselines | undefined;
-  readonly manualFences?: ManualFences | undefined;
 }
 
 /** The ports as a site's function gets them, with the names of earlier releases. It gets only those that it lists in `uses`. */

@@ -1,4 +1,4 @@
-import type { Outlet } from "#adapters/power/mains/port.ts";
+import { leakWatts, type Outlet } from "#adapters/power/mains/port.ts";
 import { explain, onDeviceFailure, RefusedError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
@@ -7,9 +7,6 @@ import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
 // The readings before and after a machine is forced off, which show whether this machine, and no other, has lost power.
 
 type Looking = Pick<PublicPorts, "inventory" | "power" | "mains" | "drills" | "os" | "cluster">;
-
-/** The meter of an outlet that is off shows less than this. */
-const leakWatts = 1;
 
 /** The other nodes that are Ready now. */
 export async function servingNodes(
@@ -26,11 +23,17 @@ export async function servingNodes(
 export type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 export async function lookBeforeCut(machine: string, ports: Looking, signal: AbortSignal): Promise<BeforeCut> {
-  const [others, ...watts] = await Promise.all([
+  const [others, draws] = await Promise.all([
     servingNodes(machine, ports, signal).catch(onDeviceFailure(null)),
-    ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(onDeviceFailure(0))),
+    drawsPower(machine, ports, signal),
   ]);
-  return { others, draws: others !== null && watts.every((one = 0) => one >= leakWatts) };
+  return { others, draws: others !== null && draws };
+}
+
+/** Whether a meter shows a load at every outlet of the machine. */
+export async function drawsPower(machine: string, { mains }: Pick<Looking, "mains">, signal: AbortSignal): Promise<boolean> {
+  const watts = await Promise.all(mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(onDeviceFailure(0))));
+  return watts.every((one = 0) => one >= leakWatts);
 }
 
 /** Throws if something on a machine that was shut down answers. */

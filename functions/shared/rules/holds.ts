@@ -12,7 +12,19 @@ import {
   standingOrderCode,
   switchesOn,
 } from "#events";
-import { isCorrection, isHardOrder, isOrderedRebuild, liftsTaint, removes, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
+import {
+  isCorrection,
+  isHardOrder,
+  isOrderedRebuild,
+  liftsTaint,
+  recovers,
+  removes,
+  returnsLate,
+  sleeps,
+  wakes,
+  wakesFirst,
+} from "./acts.ts";
+import { manualFencePrefix } from "./journals.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
@@ -57,14 +69,15 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
 export const isCorrectable = (quarantine: LedgerEntry["quarantine"]): boolean =>
   quarantine?.notBooted === true || quarantine?.failedCheck === true;
 
-/** Whether the run may act despite the quarantine, because its request is one that can end this quarantine. */
+/** Whether the run may act despite the quarantine, because its request can end this quarantine, or only frees the pods. */
 function passes(
   quarantine: NonNullable<LedgerEntry["quarantine"]>,
-  { event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>,
+  { event, function: spec, step }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event" | "step">>,
 ): boolean {
   if (event === undefined) return false;
   if (returnsLate({ function: spec })) return (event.data as { recovery?: string }).recovery === quarantine.run;
-  if (liftsTaint({ function: spec }) || isOrderedRebuild({ event, function: spec })) return quarantine.after !== "guard";
+  const fencesByHand = recovers({ function: spec }) && step?.startsWith(manualFencePrefix);
+  if (fencesByHand || liftsTaint({ function: spec }) || isOrderedRebuild({ event, function: spec })) return quarantine.after !== "guard";
   if (isCorrection({ event }) || removes({ function: spec })) return isCorrectable(quarantine);
   return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }
@@ -78,7 +91,7 @@ function refuseOverride({ by, why }: LedgerEntry, machine: string, aim: string):
 /** Judges an action by the machine's ledger entry: whether the machine is quarantined or asleep, and its desired power state. */
 export function judgeLedger(
   entry: LedgerEntry,
-  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb" | "event">>,
+  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb" | "event" | "step">>,
 ): Answer {
   const { by, why, quarantine } = entry;
   const { aim, on, own, recovery } = intent.function;

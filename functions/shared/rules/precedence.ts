@@ -19,7 +19,7 @@ import {
 } from "#events";
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
 import { isApplyingFirmware } from "./firmware/journal.ts";
-import { foundOff, installerStep, isInTrial, plugInWait } from "./journals.ts";
+import { fieldsOf, foundOff, installerStep, isInTrial, plugInWait } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
 import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
@@ -77,6 +77,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
   if (contradictsPerson(by, holder)) return false;
   if (alwaysTakesOver(by, holder)) return true;
+  if (isConfirmedOff(by) && isOneOf(holder.function, ...recoveries, "power-on", "power-cycle", "revive")) return true;
   if (isCorrection(by) && yieldsToCorrection(holder)) return true;
   if (by.function === "control-plane-lost") return yieldsToQuorum(holder);
   if (by.function === "node-lost" && explainsLoss(holder)) return false;
@@ -112,6 +113,10 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 }
+
+/** Whether the run is to fence a machine that an operator has unplugged. No run can bring such a machine back. */
+const isConfirmedOff = ({ event, function: name }: Rival): boolean =>
+  name === "node-lost" && event.source.endsWith("/incidents") && fieldsOf(event.data).confirmed === true;
 
 const opposites: Partial<Record<Rival["function"], Ids>> = {
   "power-off": ["power-on", "power-cycle", "drill"],

@@ -1,6 +1,7 @@
 import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { cordoning, uncordon } from "./service.ts";
+import type { Adapt } from "./steps.ts";
 
 type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 
@@ -11,8 +12,8 @@ type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
  * If the API accepts no writes at all, for example because etcd is full, the run waits. Without lease renewals, it could not verify that it
  * has forced off the right machine.
  */
-export async function cordonLost(machine: string, step: Step, ports: CordonPorts): Promise<void> {
-  const act = { ...cordoning(machine, step, ports), mayFail: true };
+export async function cordonLost(machine: string, step: Step, ports: CordonPorts, checked: Adapt = (act) => act): Promise<void> {
+  const act = checked({ ...cordoning(machine, step, ports), mayFail: true });
   const { failure, result, seen } = await step.act("cordon", act);
   if (result !== "left-undone") return;
   try {

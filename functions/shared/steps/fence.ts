@@ -24,7 +24,7 @@ import { pressButtonBefore } from "./power-button.ts";
 import { patience, releaseStorage, StartedWhileFencedError } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { uncordon } from "./service.ts";
-import { type Adapt, outageAttempts } from "./steps.ts";
+import { type Adapt, type FailIf, outageAttempts } from "./steps.ts";
 
 /**
  * How long a BMC has to force the machine off before an operator is asked to allow the use of the outlets. A BMC that is only restarting
@@ -35,12 +35,14 @@ const bmcPatience: Duration = "3m";
 /** The ports that only a machine with outlets needs. Every function that may taint gets them. */
 type ForOutlets = "mains" | "drills" | "restrictions";
 
-/** What precedes a forced power-off through the BMC. */
+/** The checks and the gentler attempt that a caller adds to a fence. */
 export interface Precautions {
   /** The machine is still reachable, so its power button is pressed first. */
   readonly buttonFirst?: boolean | undefined;
   /** Adds the caller's last checks to each request that powers the machine off. */
   readonly checked?: Adapt;
+  /** Is checked while the run waits for the pods and volumes. */
+  readonly failIf?: FailIf;
 }
 
 /**
@@ -82,7 +84,7 @@ export async function fence(
   const witnesses = cut.by === "BMC" ? (cut.serving ?? others) : undefined;
   const hasWaited = cut.by === "nobody" && (await wasOffLongEnough?.());
   const isProven = cut.by === "outlets" ? cut.isProof : hasWaited || (await staysOff(machine, witnesses, step, ports));
-  if (isProven) await releaseStorage(machine, step, ports);
+  if (isProven) await releaseStorage(machine, step, ports, { failIf: precautions.failIf });
   return { isProven, isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
 }
 

@@ -4,7 +4,7 @@ import { lostPodsMs, readLostPods } from "../fleet/displaced.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
-import { clusterWriteTimes, outageAttempts } from "./steps.ts";
+import { type Adapt, clusterWriteTimes, type FailIf, outageAttempts, untilOrFail } from "./steps.ts";
 
 /** How long a machine that was forced off is kept off while the run waits for an unreachable cluster. */
 export const patience: Duration = "5m";
@@ -15,8 +15,19 @@ const requestsMs = 20_000;
 /** The machine was powered on while it was tainted, and the taint is removed. Only its boot id can show whether it was really off. */
 export class StartedWhileFencedError extends TerminalError {}
 
-/** Taints a machine that is proven off, removes its pods, and waits for a limited time until Kubernetes detaches its volumes. */
-export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
+interface Conditions {
+  /** Adds the caller's last checks to the taint. */
+  readonly checked?: Adapt;
+  /** Is checked while the run waits for the pods and volumes. */
+  readonly failIf?: FailIf | undefined;
+}
+
+/**
+ * Taints a machine that is proven off, removes its pods, and waits for a limited time until Kubernetes detaches its volumes. Returns false
+ * if the taint was never sent.
+ */
+export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts, conditions: Conditions = {}): Promise<boolean> {
+  const { checked = (act) => act, failIf } = conditions;
   const { cluster, restrictions } = ports;
   // Check before the taint, which removes the pods and attachments that show the use of Ceph. Failures are ignored, because an unreachable
   // cluster must not keep the machine off.
@@ -26,12 +37,13 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   );
   const noteBlocklisted = (name: string): Promise<void> =>
     step.run(name, () => restrictions.fences?.noteBlocklisted(machine), { attempts: outageAttempts });
-  const { failure, result } = await step.act("taint it out of service", outOfService(machine, ports));
+  const { code, failure, isUnconfirmed = false, result } = await step.act("taint it out of service", checked(outOfService(machine, ports)));
+  if (code === "not-needed") return false;
   if (failure !== undefined) await reportFailedTaint(machine, failure, step, ports);
-  if (result === "left-undone") return;
+  if (result === "left-undone") return failure !== undefined || isUnconfirmed;
   if (usesCeph) await noteBlocklisted("note Ceph's blocklist");
-  await removePods(machine, step, ports);
-  const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, usesCeph, ports, signal), {
+  await removePods(machine, failIf, step, ports);
+  const gone = await untilOrFail(failIf, step, "its pods and volumes are gone", (signal) => detached(machine, usesCeph, ports, signal), {
     every: "2s",
     within: "6m",
     countsOutages: true,
@@ -40,6 +52,7 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
   // Each detach restarts the cool-down of Ceph's blocklist, so record the time again. The earlier record is for a run that takes the
   // machine over before this point.
   if (usesCeph) await noteBlocklisted("note Ceph's blocklist after the detach");
+  return true;
 }
 
 async function reportFailedTaint(machine: string, why: string, step: Step, { cluster, restrictions }: PowerCutPorts): Promise<void> {
@@ -54,7 +67,7 @@ async function reportFailedTaint(machine: string, why: string, step: Step, { clu
 }
 
 /** Removes the pods that the taint has marked for deletion. This only saves time: after a failure, pod GC removes them. */
-async function removePods(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
+async function removePods(machine: string, failIf: FailIf | undefined, step: Step, ports: PowerCutPorts): Promise<void> {
   const { cluster, os, power } = ports;
   const areMarked = async (signal: AbortSignal): Promise<"reads on" | "terminating" | "none left" | undefined> => {
     if ((await power.of(machine).state(signal)).state === "on") return "reads on";
@@ -62,7 +75,7 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
     if (pods.some((pod) => isMovedByTaint(pod) && !pod.deleting)) return undefined;
     return pods.some((pod) => pod.deleting) ? "terminating" : "none left";
   };
-  const found = await step.until("its pods are terminating", areMarked, {
+  const found = await untilOrFail(failIf, step, "its pods are terminating", areMarked, {
     every: "1s",
     within: "20s",
     countsOutages: true,

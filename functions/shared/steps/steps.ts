@@ -1,4 +1,14 @@
-import { type Act, type BuiltinApproval, DeviceError, type Duration, explain, type Needless, RefusedError, type Step } from "#events";
+import {
+  type Act,
+  type BuiltinApproval,
+  DeviceError,
+  type Duration,
+  explain,
+  type Needless,
+  RefusedError,
+  type Step,
+  type StepResult,
+} from "#events";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const outageAttempts = 200;
@@ -74,6 +84,26 @@ export const alsoEndedBy = (test: Needless, question: BuiltinApproval): BuiltinA
   ...question,
   needless: async (signal) => (await test(signal)) || question.needless(signal),
 });
+
+/** A condition that ends a wait early, and the steps that then fail the run. */
+export interface FailIf {
+  /** The wait's result in the journal. */
+  readonly finding: string;
+  isMet(signal: AbortSignal): Promise<boolean>;
+  fail(): Promise<never>;
+}
+
+/** Like `step.until`, but checks `failIf` before each probe. */
+export async function untilOrFail<Result extends StepResult>(
+  failIf: FailIf | undefined,
+  step: Step,
+  ...[name, probe, options]: Parameters<typeof step.until<Result>>
+): Promise<Result | undefined> {
+  if (!failIf) return await step.until(name, probe, options);
+  const checked = async (signal: AbortSignal) => ((await failIf.isMet(signal)) ? failIf.finding : await probe(signal));
+  const found = await step.until<Result | string>(name, checked, options);
+  return found === failIf.finding ? await failIf.fail() : (found as Result | undefined);
+}
 
 /** Changes an action before it is performed, for example by adding a condition. */
 export type Adapt = (act: Act) => Act;

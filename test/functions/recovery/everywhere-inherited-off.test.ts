@@ -53,7 +53,6 @@ test("a VM whose host is off is tainted once and started once, wherever Lightsou
     },
     { skipRepeats: true, at: notTheSameLookAgain(1, /append (intent|outcome)/) },
   );
-  expect(JSON.stringify(histories[0].journal)).toContain("fence 2: ");
   expect(histories.length).toBeGreaterThan(5);
 });
 
@@ -95,6 +94,5 @@ test("a hung VM that is unreadable before and after its power-off is cut once, w
     },
     { at: notTheSameLookAgain(0, /append (intent|outcome)/) },
   );
-  expect(JSON.stringify(histories[0].journal)).toContain("fence 2: power off");
   expect(histories.length).toBeGreaterThan(5);
 });

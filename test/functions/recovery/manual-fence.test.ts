@@ -99,11 +99,12 @@ test("a machine that an operator has just fenced makes no mass failure of the ne
 test("a dead machine can be confirmed instead of woken", async () => {
   const { box, expectReturn, reaches, rig, unplugAndConfirm } = await start({ switchedBy: "wol" });
   const run = await lost(rig);
-  await shows(rig, run, "If it is hung or dead, do not approve: unplug every power cord");
+  await shows(rig, run, "Wake it now?");
+  await reaches("unplug");
   await unplugAndConfirm();
   await reaches("plug-in");
   expect([box.volumes, box.writes]).toEqual([[], []]);
-  await expectReturn(run);
+  await expectReturn((await rig.runsOf(machine)).at(-1).run);
 });
 
 test("the ordinary recovery continues if the BMC responds again", async () => {
@@ -265,6 +266,27 @@ test("a machine that was confirmed off but kept running loses its taint, and is 
   box.isolate(false);
   expect([await rig.ended(run), box.node.taintedAt]).toEqual(["failed", undefined]);
   expect((await rig.runtime.ledger.of(machine)).quarantine?.reason).toContain("was confirmed off, but kept running");
+});
+
+test.for([
+  ["unplug", noBmc],
+  ["confirmed", darkBmc],
+  ["plug-in", { switchedBy: "wol", foundOff: "power-on" }],
+] as const)("the next revision of the recovery continues from the stage %s", async ([stage, facts]) => {
+  const { box, expectReturn, reaches, rig, run, unplugAndConfirm } = await startAsked(facts);
+  if (stage !== "unplug") await unplugAndConfirm();
+  await reaches(stage);
+  await rig.worker.stop();
+  const sent = box.writes.length;
+  const functions = [{ ...nodeLost, revision: nodeLost.revision + 1 }];
+  const { worker } = assemble({ store: rig.runtime.store, clock: rig.clock, world: rig.world, functions });
+  onTestFinished(() => worker.stop());
+  await worker.start();
+  await rig.pass(7);
+  if (stage === "unplug") await unplugAndConfirm();
+  await reaches("plug-in");
+  expect([box.volumes, box.did.taint, box.writes.length]).toEqual([[], 1, sent]);
+  await expectReturn(run);
 });
 
 describe.each([

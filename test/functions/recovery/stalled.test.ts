@@ -136,13 +136,12 @@ tellEverywhere(
 );
 
 test("a machine that was attested off loses its taint when it boots, although its BMC stays dead", async () => {
-  const { box, listed, rig, run } = await stalledAt("off");
+  const { box, rig, run } = await stalledAt("off");
   box.press("off");
   await rig.say("off-attested", { machine, reason: "unplugged", until: new Date(rig.clock.now() + hours).toISOString() });
-  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking", 10 * minutes);
-  await rig.answer(run, true);
-  await rig.until("it is tainted and listed", async () => box.node.taintedAt !== undefined && (await listed()).length === 1);
+  await rig.until("it may be plugged in", async () => (await rig.runtime.incidents.of(machine)).manualFence?.stage === "plug-in");
+  expect(box.node.taintedAt).toBeDefined();
   box.press("on");
   await rig.until("it is back", () => serves(box), 10 * minutes);
-  expect([await rig.ended(run), box.node.taintedAt, box.writes]).toEqual(["ok", undefined, []]);
+  expect([await rig.ended(run), box.node.taintedAt, box.writes]).toEqual(["superseded", undefined, []]);
 });

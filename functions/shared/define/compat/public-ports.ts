@@ -16,6 +16,7 @@ import type { MachineRestrictions } from "../../fleet/restrictions.ts";
 import type { Shed } from "../../fleet/shed.ts";
 import type { Capacity } from "../../ports/capacity.ts";
 import type { Evictions } from "../../ports/evictions.ts";
+import type { ManualFences } from "../../ports/manual-fences.ts";
 
 type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick<Port, Added>>;
 
@@ -45,6 +46,7 @@ export interface ExtendedPorts {
   readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval">;
   readonly evictions?: Optional<Evictions, "whyPodsStay"> | undefined;
   readonly capacity: Optional<Capacity, "changeMoves">;
+  readonly manualFences?: Optional<ManualFences, "offer" | "noteRequest" | "secondWriters" | "isQuarantined" | "markUsed"> | undefined;
   readonly os: Optional<Os, "hasAddress">;
   readonly talos: PublicTalosMachines;
   readonly configs: Optional<MachineConfigs, "versions" | "digests" | "duplicates" | "virtualAddresses" | "undeclared"
