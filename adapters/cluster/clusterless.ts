@@ -65,5 +65,6 @@ export const noScheduling: Scheduling = {
   deleteNode: noCluster,
   setProviderId: noCluster,
   undoAutoscaler: noCluster,
+  setSurplus: noCluster,
   restoreNode: noCluster,
 };

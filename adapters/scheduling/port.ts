@@ -33,7 +33,12 @@ export interface Scheduling {
   setProviderId(machine: string, id: string, signal?: AbortSignal): Promise<void>;
   /** Removes what cluster-autoscaler has set on a Node that it wants deleted. Anybody else's cordon stays. Idempotent, also without a Node. */
   undoAutoscaler(machine: string, what: "cordon" | "cordon and taint", signal?: AbortSignal): Promise<void>;
+  /** Sets or removes `surplusTaint`. Idempotent, also without a Node. */
+  setSurplus(machine: string, isSurplus: boolean, signal?: AbortSignal): Promise<void>;
 }
+
+/** The key of the `PreferNoSchedule` taint that steers new pods away from a machine whose pods all fit on other machines. */
+export const surplusTaint = "lightsout.dev/surplus";
 
 /** A Node object without its status, and without what controllers assign anew. */
 export type SavedNode = { readonly uid: string; readonly object: Json };
@@ -61,6 +66,8 @@ export interface NodeLoad {
   readonly staysAwake?: true;
   /** cluster-autoscaler has tainted it for deletion, and may have cordoned it. */
   readonly isScalingDown?: true;
+  /** The Node has `surplusTaint`, which is no part of its template. */
+  readonly isSurplus?: true;
 }
 
 /** What an empty Node offers. It is remembered while the machine sleeps. */
@@ -124,6 +131,8 @@ export interface PendingPod extends Pod {
 export interface BoundPod extends Pod {
   /** Why it may not be evicted to let its machine sleep. */
   readonly unmovable?: string;
+  /** The pod runs to completion, so it frees its machine by itself. */
+  readonly isJob?: true;
   /** Fencing its Node creates no new pod: it has no controller, tolerates the taint, or was replaced already. */
   readonly noSuccessor?: true;
   /** Its shape does not show where a replacement could run: its volumes are ephemeral, or a ResourceClaim is shared or unmodelled. */

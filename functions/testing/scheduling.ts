@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isStartupTaint, noGpuPods } from "#adapters/cluster/port.ts";
-import type { BoundPod, Load, NodeLoad, Pod, Room, Scheduling } from "#adapters/scheduling/port.ts";
+import { type BoundPod, type Load, type NodeLoad, type Pod, type Room, type Scheduling, surplusTaint } from "#adapters/scheduling/port.ts";
 import type { Clock, Json } from "#events";
 import { reach, readyOf, uidOf } from "./cluster.ts";
 import { nameOf } from "./cluster-drain.ts";
@@ -50,7 +50,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       return { amounts: node.reported ? { ...left, memory: 128 * 2 ** 30, ...gpuAmount(gpus) } : {}, devices: [] };
     };
     const taints = Object.entries(node.taints)
-      .filter(([key]) => !ofAutoscaler(key) && !ofState.test(key) && !isStartupTaint(key))
+      .filter(([key]) => key !== surplusTaint && !ofAutoscaler(key) && !ofState.test(key) && !isStartupTaint(key))
       .map(([key, taint]) => ({ key, value: taint.split(":").at(-2) ?? "", effect: taint.split(":").at(-1) ?? "" }));
     const room = beside(machine.pods.filter(staysWithNode));
     const old = shown?.nodes.get(facts.node);
@@ -67,6 +67,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       pods: machine.pods.filter((pod) => !staysWithNode(pod)).map(boundOf),
       ready: readyOf(machine, clock.mono()) === "true" && !Object.keys(node.taints).some(keepsPodsOff),
       cordoned: node.unschedulable,
+      ...(surplusTaint in node.taints && { isSurplus: true as const }),
       ...(node.taints.ToBeDeletedByClusterAutoscaler !== undefined && { isScalingDown: true as const }),
     });
   };
@@ -139,9 +140,15 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       if (node.cordonedBy === undefined) node.unschedulable = false;
       if (what !== "cordon") node.taints = Object.fromEntries(Object.entries(node.taints).filter(([key]) => !ofAutoscaler(key)));
     },
+    async setSurplus(name, isSurplus) {
+      const { node } = of(name, "change the surplus taint");
+      if (isSurplus && node.exists) node.taints[surplusTaint] = ":PreferNoSchedule";
+      else delete node.taints[surplusTaint];
+    },
     async saveNode(name) {
       const machine = of(name, "save node");
-      const { exists, labels, taints, hold, unschedulable, cordonedBy, providerId } = machine.node;
+      const { exists, labels, hold, unschedulable, cordonedBy, providerId } = machine.node;
+      const { [surplusTaint]: _, ...taints } = machine.node.taints;
       const object: Json = JSON.parse(JSON.stringify({ labels, taints, hold, unschedulable, cordonedBy, providerId }));
       return exists ? { uid: uidOf(machine), object } : undefined;
     },

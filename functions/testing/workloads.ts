@@ -1,4 +1,5 @@
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
+import { surplusTaint } from "#adapters/scheduling/port.ts";
 import type { FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 import { missingGpusOf } from "./symptoms.ts";
@@ -42,7 +43,7 @@ export function gpusOf(machine: FakeMachine): number {
   return node.reported && !isEarly ? Math.max(0, facts.gpus - missingGpusOf(machine) - gpus.failed()) : 0;
 }
 
-/** A scheduler that binds each pod to the first machine with room. It shares no code with the rules that it tests. */
+/** A scheduler that binds each pod to the first machine with room, surplus machines last. It shares no code with the rules that it tests. */
 export function createFakeScheduler(machines: readonly FakeMachine[]) {
   const deployments = new Map<string, { readonly spec: string; readonly pods: FakePod[] }>();
   const specs = new Map<FakePod, FakeWorkload>();
@@ -90,7 +91,9 @@ export function createFakeScheduler(machines: readonly FakeMachine[]) {
       for (const machine of machines) if (!machine.node.exists) machine.pods = machine.pods.filter((pod) => !specs.has(pod));
       for (const pod of pending()) {
         const spec = specs.get(pod);
-        if (spec && !spec.neverSchedules) machines.find((machine) => takes(machine, spec))?.pods.push(pod);
+        if (!spec || spec.neverSchedules) continue;
+        const preferred = machines.find((machine) => !(surplusTaint in machine.node.taints) && takes(machine, spec));
+        (preferred ?? machines.find((machine) => takes(machine, spec)))?.pods.push(pod);
       }
     },
   };

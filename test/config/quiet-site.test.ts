@@ -42,7 +42,7 @@ test("in a quiet hour, the controllers that read no device run only for their re
   const { rig, rounds } = await startQuiet();
   await rig.clock.sleep(hours);
   const resting =
-    "expiry storms late-leases evictions proofs manual-fences late-returns cordons firmware firmware-drift attestations crashes drift repair".split(
+    "expiry storms late-leases evictions proofs manual-fences late-returns cordons firmware firmware-drift attestations crashes drift repair surplus".split(
       " ",
     );
   for (const name of resting) {

@@ -17,13 +17,15 @@ import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "..
 import { createIdleJudge, sleepsLeft } from "../planner/down.ts";
 import { nextTimedMs } from "../planner/timed-wakes.ts";
 import { type Plan, planWakes } from "../planner/up.ts";
+import { keepIfProtected } from "./budgets.ts";
 import { createDemandKeeper } from "./demands.ts";
 import { createLearner } from "./learner.ts";
 import { createPodTeller } from "./pod-events.ts";
 import { findInCapacity } from "./problems.ts";
 import { requestMoves } from "./room.ts";
+import type { OnSurplus } from "./surplus.ts";
 
-type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
+type Scaling = Pick<Ports, "capacity" | "cluster" | "inventory" | "policy" | "scheduling" | "storage">;
 
 /** The time between two rounds while nothing changes, but more machines are needed. */
 const busyMs = 10_000;
@@ -37,7 +39,7 @@ const watched: readonly Bucket[] = ["capacity", "incidents", "ledger", "runs", "
 type ScalingAges = Record<"waiting" | "unused" | "orphaned" | "unneeded", AgeTimers>;
 const noAges = (): ScalingAges => ({ waiting: {}, unused: {}, orphaned: {}, unneeded: {} });
 /** `lastAt` is the time of the last round that could read the pods, on the monotonic clock. */
-const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGATIVE_INFINITY }));
+export const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGATIVE_INFINITY }));
 
 /**
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when a machine is idle. Every
@@ -46,7 +48,12 @@ const scalingTimers = defineTimers(() => ({ ages: noAges(), lastAt: Number.NEGAT
  *
  * @param quietMs the time between two rounds if nothing changes and no machine is needed
  */
-export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<SiteController | undefined> {
+export async function scalingController(
+  runtime: RuntimeContext,
+  ports: Scaling,
+  quietMs = 60_000,
+  onSurplus: OnSurplus = () => undefined,
+): Promise<SiteController | undefined> {
   const { clock, picture } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
@@ -54,6 +61,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
   let round: ReturnType<typeof createRound> | undefined;
   const startAgain = (): void => {
     round = undefined;
+    onSurplus(undefined);
     scalingTimers(runtime).ages = noAges();
   };
   const idleMs = (): number => (ports.scheduling.seen()?.pending.length ? busyMs : quietMs);
@@ -70,7 +78,12 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
     watch: ({ wake }) => ports.scheduling.watch(wake),
     lead({ wake }: ControllerContext): () => void {
       if (round) startAgain();
-      return picture.onChange((bucket) => round && watched.includes(bucket) && wake());
+      const unwatch = picture.onChange((bucket) => round && watched.includes(bucket) && wake());
+      return () => {
+        unwatch();
+        // If this instance leads again, its old choice must not undo that of the leader in between.
+        onSurplus(undefined);
+      };
     },
     async reconcile(): Promise<number> {
       const fleet = await ports.capacity.fleet();
@@ -79,7 +92,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
       if ((round && !fleet.load) || clock.mono() - timers.lastAt > 3 * quietMs) startAgain();
       if (!fleet.load) return idleMs();
       timers.lastAt = clock.mono();
-      round ??= createRound(runtime, ports, quietMs, timers.ages);
+      round ??= createRound(runtime, ports, quietMs, timers.ages, onSurplus);
       return await round(fleet, fleet.load);
     },
     problems: async () => findInCapacity(await ports.capacity.fleet(), ports),
@@ -87,7 +100,7 @@ export async function scalingController(runtime: RuntimeContext, ports: Scaling,
 }
 
 /** Returns a function that runs one round, and returns the milliseconds until the next round. */
-function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, ages: ScalingAges) {
+function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, ages: ScalingAges, onSurplus: OnSurplus) {
   const { clock, store } = runtime;
   const records = createScaleRecords(store);
   const publish = createPublisher(runtime);
@@ -103,10 +116,14 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, a
     tellPods(fleet, plan);
     const settlesInMs = await keepDemands(fleet, load, plan);
 
-    const verdicts = judgeIdle(fleet, load, plan);
+    const { toTaint, verdicts } = judgeIdle(fleet, load, plan);
+    onSurplus(toTaint);
     const idle = [...verdicts].flatMap(([machine, verdict]) => ("inMs" in verdict ? { machine, ...verdict } : []));
     const due = idle.filter(({ inMs, machine }) => inMs === 0 && !fleet.members.get(machine)?.observed);
-    for (const { drain, machine, why } of due.slice(0, sleepsLeft(fleet))) await publish.sleep(machine, why, drain);
+    const sleeps = due.slice(0, sleepsLeft(fleet));
+    const movesPods = ({ drain, machine }: (typeof due)[number]) => drain && fleet.members.get(machine)?.scale?.consolidate;
+    const isKept = await Promise.all(sleeps.map((one) => movesPods(one) && keepIfProtected(one.machine, ports.cluster, records, clock)));
+    for (const { drain, machine, why } of sleeps.filter((_, at) => !isKept[at])) await publish.sleep(machine, why, drain);
     for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "an earlier sleep did not finish");
 
     await learn(fleet, verdicts);

@@ -14,21 +14,37 @@ import {
 import { backoffOf, openRequests, wornBy } from "../../shared/records/scaling.ts";
 import { whyLapsed } from "../../shared/rules/drill.ts";
 import { keptForMoves } from "./room.ts";
-import { cheapestFirst, type Plan, placeOnServing } from "./up.ts";
+import { chooseSurplus, isWellUsed, mayBeDrained, type Standing } from "./surplus.ts";
+import { cheapestFirst, type Plan } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */
 export type IdleVerdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
 
-/** How many machines are drained for sleep together, and how many fall asleep together. */
+interface Judgement {
+  readonly verdicts: ReadonlyMap<string, IdleVerdict>;
+  /** The machines that new pods should avoid. `undefined` until it is known which machines are storage nodes. */
+  readonly toTaint: ReadonlySet<string> | undefined;
+}
+
+/** How many machines fall asleep together. */
 const maxAtOnce = 10;
-/** How often the machines to drain are chosen. Choosing is costly: it computes a placement for each candidate. */
+/** How often the surplus is chosen. Choosing is costly: it finds room for the pods of each candidate. */
 const chooseEveryMs = 30_000;
+/** With `consolidate`, a surplus machine gets this long to become empty by itself. */
+const moveAfterMs = 60 * minuteMs;
 
 /** A machine is not put to sleep if it has a timed wake within this time. */
 const wantedSoonMs = 10 * 60_000;
 
 /** A sleep that is shorter than a few boots costs more than it saves. */
 export const idleMs = ({ bootMs, scale }: Member): number => Math.max(milliseconds(scale?.idle ?? "10m"), 3 * bootMs);
+
+const isEmpty = ({ node }: Member): boolean => node?.pods.length === 0;
+const isConsolidating = (member: Member): boolean => member.scale?.consolidate === true && !isEmpty(member);
+/** How long a machine must be unneeded before it sleeps. */
+const waitMs = (member: Member): number => Math.max(idleMs(member), isConsolidating(member) ? moveAfterMs : 0);
+/** The wait for a move has its own timer, so that it does not count as time in which the machine was empty. */
+const timerOf = (member: Member): string => (isConsolidating(member) ? `${member.name} with pods` : member.name);
 
 /** How many more sleeps may begin now. */
 export const sleepsLeft = ({ members }: Fleet): number =>
@@ -46,9 +62,9 @@ export const sleepsLeft = ({ members }: Fleet): number =>
 export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean, timers: AgeTimers = {}) {
   const unneeded = agesIn(clock, timers);
   const storageNodes = createStorageReader(ports, clock, 5 * minuteMs);
-  let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
+  const standingsOf = createSurplusChooser(clock, ports.scheduling);
 
-  return (fleet: Fleet, load: Load, plan: Plan): ReadonlyMap<string, IdleVerdict> => {
+  return (fleet: Fleet, load: Load, plan: Plan): Judgement => {
     // The storage is read in the background, because a slow answer must not delay the scaler, which also wakes machines.
     void storageNodes.refresh();
     const storage = storageNodes.last();
@@ -65,36 +81,78 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));
-    if (clock.mono() - drainable.at >= chooseEveryMs)
-      drainable = { at: clock.mono(), names: chooseDrainable(free, fleet, load, drainable.names, ports.scheduling) };
-    const isUnneeded = (member: Member) => !awaited.has(member.machine.node) && (isEmpty(member) || drainable.names.has(member.name));
-    const age = unneeded(serving.filter(isUnneeded).map(({ name }) => name));
-    const inMs = (member: Member) => Math.max(0, idleMs(member) - age(member.name));
-    for (const member of free.filter((one) => !isUnneeded(one))) verdicts.set(member.name, { stays: whatItRuns(member) });
+    const standings = standingsOf(fleet, load, free);
+    const isSurplus = ({ name }: Member) => standings.get(name) === "surplus";
+    const isUnneeded = (member: Member) =>
+      !awaited.has(member.machine.node) && (isEmpty(member) || (isSurplus(member) && mayBeDrained(member)));
+    const age = unneeded(serving.filter(isUnneeded).map(timerOf));
+    const inMs = (member: Member) => Math.max(0, waitMs(member) - age(timerOf(member)));
+    const needed = free.filter((one) => !isUnneeded(one));
+    for (const member of needed) verdicts.set(member.name, { stays: whatItRuns(member, standings.get(member.name)) });
 
     for (const pool of fleet.pools.values()) {
       const idle = pool.members.filter(({ name, state }) => state === "serving" && !verdicts.has(name));
       for (const [name, verdict] of keepMinimum(pool, idle, inMs)) verdicts.set(name, verdict);
     }
-    return verdicts;
+    const surplus = [...needed.filter(isSurplus), ...free.filter(({ name }) => "inMs" in (verdicts.get(name) ?? {}))];
+    return { verdicts, toTaint: storage === notReadYet ? undefined : machinesToTaint(surplus, fleet) };
   };
 }
 
-const isEmpty = ({ node }: Member) => node?.pods.length === 0;
+function machinesToTaint(surplus: readonly Member[], { members }: Fleet): Set<string> {
+  // A machine keeps its taint while it falls asleep. Otherwise it would attract pods just before its cordon.
+  const leaving = members.values().filter(({ node, run }) => node?.isSurplus && isSleep(run));
+  return new Set([...surplus, ...leaving].flatMap(({ name, observed, scale }) => (scale?.consolidate && !observed ? name : [])));
+}
+
+/** Returns a function that chooses the surplus among the machines that are `free` to sleep, at most once in `chooseEveryMs`. */
+function createSurplusChooser(clock: Clock, { selects }: Scheduling) {
+  let standings: ReadonlyMap<string, Standing> = new Map();
+  let chosenAt = Number.NEGATIVE_INFINITY;
+  return (fleet: Fleet, load: Load, free: readonly Member[]): ReadonlyMap<string, Standing> => {
+    if (clock.mono() - chosenAt < chooseEveryMs) return standings;
+    const ours = standings.keys().filter((name) => standings.get(name) === "surplus");
+    // The taints carry the choice over a restart, and to the next leader.
+    const tainted = free.flatMap(({ name, node }) => (node?.isSurplus ? name : []));
+    const earlier = [...new Set([...ours, ...tainted])];
+    standings = chooseSurplus({ fleet, load, busy: free.filter((one) => !isEmpty(one)), empty: free.filter(isEmpty), earlier, selects });
+    chosenAt = clock.mono();
+    return standings;
+  };
+}
+
+const standingTexts: Readonly<Record<Standing, string>> = {
+  surplus: ". New pods are steered to other machines",
+  "no-room": ". Its pods do not all fit on the machines that stay awake",
+  costlier: ". Moving its pods would keep a machine awake that draws more",
+  minimum: ". It is needed for its pool's minimum",
+};
+
+/** Continues the sentence "it runs <pod>" for a machine whose pods could all be evicted. */
+function whyPodsStay({ node, scale }: Member, standing: Standing | undefined): string {
+  if (!scale?.consolidate && !scale?.drain) return ". To move such pods to other machines, set scale.consolidate";
+  if (scale.consolidate && node && isWellUsed(node)) return ", and is more than half used";
+  return standing && standing !== "surplus" ? standingTexts[standing] : "";
+}
 
 /** Names one pod that keeps the machine awake. Keeps naming the same pod while it runs, because every new text is a write to the store. */
-function whatItRuns({ learned, node, scale }: Member): string {
+function whatItRuns(member: Member, standing: Standing | undefined): string {
+  const { learned, node, scale } = member;
   const pods = node?.pods ?? [];
-  const unmovable = scale?.drain ? pods.filter((pod) => pod.unmovable) : [];
-  const remedy = !scale?.drain && pods.every((pod) => !pod.unmovable) ? ". To move such pods to other machines, set scale.drain" : "";
-  const texts = (unmovable.length > 0 ? unmovable : pods).map(
-    (pod) => `it runs ${pod.name}${unmovable.length > 0 ? `, which cannot move: ${pod.unmovable}` : remedy}`,
-  );
+  const unmovable = pods.filter((pod) => pod.unmovable);
+  const reason = unmovable.length === 0 ? whyPodsStay(member, standing) : "";
+  const steering = scale?.consolidate && standing === "surplus" ? standingTexts.surplus : "";
+  const texts =
+    unmovable.length > 0 && (scale?.consolidate || scale?.drain)
+      ? unmovable.map((pod) => `it runs ${pod.name}, which cannot move: ${pod.unmovable}${steering}`)
+      : pods.map((pod) => `it runs ${pod.name}${reason}${steering}`);
   return texts.find((text) => text === learned.stays) ?? texts[0] ?? "it runs pods";
 }
 
 /** Why each storage node stays awake, or one reason for all Nodes while that is unknown. */
 export type StorageNodes = ReadonlyMap<string, string> | string;
+
+const notReadYet: StorageNodes = new Map();
 
 /** Keeps the last answer about the storage nodes. `refresh` asks again if that answer is older than `everyMs`. */
 export function createStorageReader(
@@ -102,7 +160,7 @@ export function createStorageReader(
   clock: Clock,
   everyMs: number,
 ): { readonly refresh: () => Promise<void>; readonly last: () => StorageNodes } {
-  let last: StorageNodes = new Map();
+  let last = notReadYet;
   const read = async () => {
     last = await storage.nodes().catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
   };
@@ -147,34 +205,6 @@ export function whyItStays(member: Member, now: number, storage: StorageNodes, d
   return reasons.find((reason) => typeof reason === "string");
 }
 
-/**
- * The machines whose pods all have room on machines that stay awake. Machines that were chosen earlier come first, so that their idle
- * timers keep running.
- */
-function chooseDrainable(
-  free: readonly Member[],
-  { members }: Fleet,
-  load: Load,
-  earlier: ReadonlySet<string>,
-  { selects }: Scheduling,
-): Set<string> {
-  const podsOf = ({ node }: Member) => node?.pods ?? [];
-  const going = [...free.filter((one) => podsOf(one).length === 0), ...members.values().filter(({ state }) => state === "leaving")];
-  const rank = (member: Member) => (earlier.has(member.name) ? 0 : podsOf(member).length);
-  const candidates = free
-    .filter((one) => one.scale?.drain && !one.observed && podsOf(one).length > 0 && podsOf(one).every(({ unmovable }) => !unmovable))
-    .toSorted((a, b) => rank(a) - rank(b) || b.name.localeCompare(a.name));
-  const names = new Set<string>();
-  for (const member of candidates.slice(0, 5 * maxAtOnce)) {
-    const pods = [...going, member].flatMap(podsOf);
-    const except = new Set([...going, member].map(({ machine }) => machine.node));
-    if (placeOnServing(pods, load, except, selects).size < pods.length) continue;
-    going.push(member);
-    if (names.add(member.name).size === maxAtOnce) break;
-  }
-  return names;
-}
-
 /** Lets as many of a pool's idle machines sleep as its minimum allows. */
 function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, IdleVerdict][] {
   const spare = members.filter(isInService).length - minimum;
@@ -184,7 +214,7 @@ function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], 
     .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));
   return inOrder.map((member, index) => {
     if (index >= spare) return [member.name, { stays: `pool ${name} keeps ${minimum} awake` }];
-    const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(idleMs(member))}`;
+    const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(waitMs(member))}`;
     return [member.name, { inMs: inMs(member), why, drain: !isEmpty(member) }];
   });
 }

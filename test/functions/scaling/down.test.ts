@@ -235,7 +235,7 @@ test("a machine's own pod keeps it awake only if its budget refuses, and the pod
   expect([one, two, three].map((box) => box.power())).toEqual(["off", "on", "on"]);
   expect(two.node.unschedulable).toBe(false);
   expect(await staysOf(site, "gpu-2")).toContain("instance-manager-1: the PodDisruptionBudget longhorn-system/im-1 protects");
-  expect(await staysOf(site, "gpu-3")).toBe("it runs default/web-1. To move such pods to other machines, set scale.drain");
+  expect(await staysOf(site, "gpu-3")).toBe("it runs default/web-1. To move such pods to other machines, set scale.consolidate");
 });
 
 test("the Node of a sleeper is kept if the storage would forget a setting with it", async () => {
@@ -257,7 +257,7 @@ test("why names the pod that keeps a machine awake now, and not the job that wok
   box.pods.push({ name: "coredns-1", namespace: "kube-system", owner: "Deployment/coredns" });
   site.world.workloads.set("job", { replicas: 0 });
   await site.pass(15);
-  expect(await why()).toMatch(/It stays awake: it runs kube-system\/coredns-1\. .* set scale\.drain$/);
+  expect(await why()).toMatch(/It stays awake: it runs kube-system\/coredns-1\. .* set scale\.consolidate$/);
   expect(await why()).not.toContain("job-0");
   box.pods = [];
   await site.pass(2);

@@ -46,6 +46,7 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
     tellPod: (...given) => reportOnPod(access, options.clock, ...given),
     setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),
     undoAutoscaler: async (...given) => (await import("./autoscaler.ts")).undoAutoscaler(access, ...given),
+    setSurplus: async (...given) => (await import("./surplus.ts")).setSurplus(access, ...given),
     saveNode: async (...given) => (await import("./saved-node.ts")).saveNode(access, ...given),
     missingForRemoval: (machine, signal) => missingForRemoval(access.client, access.nodeOf(machine), signal),
     deleteNode: async (...given) => (await import("./saved-node.ts")).deleteNode(access, ...given),

@@ -1,5 +1,15 @@
 import { canonical, isSameJson } from "#events";
-import type { Amounts, BoundPod, Device, Neighbour, NodeLoad, Room, Taint, Template } from "../../../scheduling/port.ts";
+import {
+  type Amounts,
+  type BoundPod,
+  type Device,
+  type Neighbour,
+  type NodeLoad,
+  type Room,
+  surplusTaint,
+  type Taint,
+  type Template,
+} from "../../../scheduling/port.ts";
 import { isStartupTaint } from "../../port.ts";
 import { field, items, strings, textAt } from "../json.ts";
 import { amounts } from "../requests.ts";
@@ -8,7 +18,7 @@ import type { DeviceClass } from "./devices.ts";
 import { selects } from "./selectors.ts";
 
 /** What is kept of a Node. */
-export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysAwake" | "isScalingDown"> {
+export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysAwake" | "isScalingDown" | "isSurplus"> {
   readonly offer: Omit<Template, "room">;
 }
 
@@ -38,7 +48,8 @@ export const taintsOf = (node: unknown): Taint[] =>
 /** The taints of a Node, without those that come and go with its state. */
 export const lastingTaints = (node: unknown): Taint[] =>
   taintsOf(node).filter(
-    ({ key }) => key !== "" && !ofState.some((one) => one.test(key)) && !isStartupTaint(key) && !isAutoscalerTaint(key),
+    ({ key }) =>
+      key !== "" && key !== surplusTaint && !ofState.some((one) => one.test(key)) && !isStartupTaint(key) && !isAutoscalerTaint(key),
   );
 
 /** Converts a Node from the API. */
@@ -55,6 +66,7 @@ export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => (
   ready: isReady(node) && !taintsOf(node).some(keepsPodsOff),
   cordoned: isUnschedulable(node),
   ...(taintsOf(node).some(({ key }) => key === "ToBeDeletedByClusterAutoscaler") && { isScalingDown: true as const }),
+  ...(taintsOf(node).some(({ key }) => key === surplusTaint) && { isSurplus: true as const }),
   ...(field(node, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/scale-down-disabled") === "true" && { staysAwake: true }),
 });
 

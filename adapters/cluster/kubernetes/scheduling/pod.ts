@@ -49,6 +49,7 @@ export function podFacts(object: unknown): PodFacts | string {
     pod: {
       ...pod,
       ...(unmovable && { unmovable }),
+      ...(node !== "" && isJob(object, read.owner) && { isJob: true }),
       ...(node !== "" && hasOnlyEphemeralClaims(object) && { hasComplexClaim: true }),
       ...(typeof priority === "number" && priority !== 0 && { priority }),
       ...(delayMs !== undefined && { delayMs }),
@@ -66,7 +67,7 @@ const hasSuccessor = ({ deleting, owner, toleratesOutOfService }: PodRead): bool
   owner !== undefined && !toleratesOutOfService && (!deleting || owner.startsWith("StatefulSet/"));
 
 /** A pod that names its Node, as one that waits for it. Of the taints, a kubelet minds only those that evict. */
-export function asWaiting({ node, pod: { unmovable: _, noSuccessor: __, ...pod } }: PodFacts): PendingPod {
+export function asWaiting({ node, pod: { unmovable: _, noSuccessor: __, isJob: ___, ...pod } }: PodFacts): PendingPod {
   const { selectors, tolerations } = pod.shape;
   const pinned = { selectors: [[onNode(node)], ...selectors], tolerations: [...tolerations, { key: "", effect: "NoSchedule" }] };
   return { ...pod, shape: sharedShape({ requests: pod.shape.requests, devices: [], ...pinned }) };
@@ -113,9 +114,11 @@ function whyUnmovable(pod: unknown, { irreplaceable, owner }: PodRead): string |
   if (safe === "true") return undefined;
   if (hasLocalData(pod)) return localStorage;
   if (safe !== "") return "it is marked as not safe to evict";
-  const ends = owner?.startsWith("Job/") || ["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy"));
-  return ends ? "it is a job that would lose its work" : undefined;
+  return isJob(pod, owner) ? "it is a job that would lose its work" : undefined;
 }
+
+const isJob = (pod: unknown, owner: string | undefined): boolean =>
+  owner?.startsWith("Job/") || ["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy"));
 
 /**
  * Finds Deployments and CronJobs by the names that they give, which saves watching all ReplicaSets and Jobs. A CronJob appends the minutes

@@ -43,7 +43,7 @@ interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences"
 /** The ports that have gained members since their first release. */
 export interface ExtendedPorts {
   readonly cluster: PublicCluster;
-  readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval">;
+  readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval" | "setSurplus">;
   readonly evictions?: Optional<Evictions, "whyPodsStay"> | undefined;
   readonly capacity: Optional<Capacity, "changeMoves">;
   readonly manualFences?: Optional<ManualFences, "offer" | "noteRequest" | "secondWriters" | "isQuarantined" | "markUsed"> | undefined;

@@ -22,6 +22,8 @@ export interface Neighbours {
   /** Whether the pod is kept off the Node for a reason that placing more pods elsewhere cannot remove. */
   isBarred(ties: Ties, node: Template): boolean;
   seatOn(node: Template): Seat;
+  /** Takes a pod off the Node on which it was seated. */
+  leave(ties: Ties, node: Template): void;
   /** Counts a machine that is not in service yet as a Node, with the pods of its DaemonSets. */
   join(node: Template): void;
   /** Lets the first of the pods that must run together go only to these domains. */
@@ -74,7 +76,9 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
     const domain = domainOf(tally, node);
     if (domain === undefined || (more === 0 && tally.counts.has(domain)) || tally.spread?.includes(node, isUp) === false) return;
     const before = tally.counts.get(domain);
-    set(tally, domain, (before ?? 0) + more);
+    const after = (before ?? 0) + more;
+    // Only a topology spread counts the domains that have no pods.
+    set(tally, domain, after === 0 && !tally.spread ? undefined : after);
     log.push(() => set(tally, domain, before));
   };
   const ofDaemons = new Map<Template, readonly Tally[]>();
@@ -151,6 +155,9 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
         for (const tally of ties.feeds) count(tally, node, 1);
       },
     }),
+    leave(ties, node) {
+      for (const tally of ties.feeds) count(tally, node, -1);
+    },
     join: (node) => join(node),
     steer: (tally, domains) => void steered.set(tally, domains),
     openings: ({ joins, spreads: ownSpreads }) =>

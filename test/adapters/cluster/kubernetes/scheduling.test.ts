@@ -70,6 +70,20 @@ test("pods wait while the machine sleeps, and the one that fits runs on the rest
   expect(await scheduling.pod("default/c")).toBeUndefined();
 });
 
+test("the surplus taint needs only rbac.yaml, is written once, and is no part of a template or a saved Node", async () => {
+  const { api, save, scheduling, taint } = await start(["rbac.yaml"]);
+  taint("gpu");
+  const [facts, saved] = [nodeFacts(api.node("w1")), await save()];
+  const theirs = { key: "gpu", effect: "NoSchedule" };
+  await Promise.all([scheduling.setSurplus("w1", true), scheduling.setSurplus("w1", true)]);
+  expect(api.node("w1").spec.taints).toEqual([theirs, { key: "lightsout.dev/surplus", effect: "PreferNoSchedule" }]);
+  expect(nodeFacts(api.node("w1"))).toEqual({ ...facts, isSurplus: true });
+  expect(await save()).toEqual(saved);
+  await scheduling.setSurplus("w1", false);
+  await scheduling.setSurplus("no-such-node", true);
+  expect(api.node("w1").spec.taints).toEqual([theirs]);
+});
+
 test("a Node that its kubelet has registered anew is not deleted or cordoned, and gets what it lacks", async () => {
   const { api, cluster, host, scheduling, sleep, taint } = await start();
   taint("gpu");
