@@ -3,18 +3,24 @@ import { allocate, choicesOn, whyNot } from "#functions/shared/rules/scheduling/
 import { type Placing, place } from "#functions/shared/rules/scheduling/placement.ts";
 import { claim, GiB, gpu, label, podsOf, selects, shapeOf, sleeperOf } from "../functions/shapes.ts";
 
-/** Plans 10,000 pods of 200 shapes on 1,000 sleepers, beside trying each pod on each machine; then with ties between them. */
-export async function plan(): Promise<Record<string, number>> {
+/** 10,000 pods of 200 shapes, and 1,000 machines, or a multiple of both. */
+export function largeSite(times = 1) {
   const pods = Array.from({ length: 200 }, (_, at) => {
     const requests = { cpu: 0.5 + (at % 7), memory: ((8 + at) * GiB) / 16, ...(at % 10 === 0 && { [gpu]: 1 }) };
     const devices = at % 10 === 1 ? [[claim(at % 20 === 1 ? "a" : "a100", 1)]] : [];
-    return podsOf(`w${at}`, 50, shapeOf(requests, { devices, ...(at % 3 === 0 && label("zone", "In", `z${(at % 9) / 3}`)) }));
+    return podsOf(`w${at}`, 50 * times, shapeOf(requests, { devices, ...(at % 3 === 0 && label("zone", "In", `z${(at % 9) / 3}`)) }));
   }).flat();
-  const sleepers = Array.from({ length: 1000 }, (_, at) => {
+  const sleepers = Array.from({ length: 1000 * times }, (_, at) => {
     const has = { cpu: at % 5 < 2 ? 32 : 64, memory: 256 * GiB - at * 4096, [gpu]: at % 4 === 0 ? 8 : 0 };
     const devices = Array.from({ length: at % 4 === 1 ? 8 : 0 }, (_, slot) => `a100-${slot}`);
     return sleeperOf(`m${at}`, has, { labels: { zone: `z${at % 3}` }, devices, watts: 200 + (at % 50) });
   });
+  return { pods, sleepers };
+}
+
+/** Plans the large site's pods on its sleeping machines, beside trying each pod on each machine; then with ties between the pods. */
+export async function plan(): Promise<Record<string, number>> {
+  const { pods, sleepers } = largeSite();
   const measure = (who: string, work: (placing: Placing) => string[], waiting = pods) => {
     const start = process.cpuUsage();
     const machines = work({ pods: waiting, sleepers, serving: [], coming: [], selects: slowly });
@@ -31,7 +37,7 @@ export async function plan(): Promise<Record<string, number>> {
 }
 
 /** Gives four of five workloads a host port, an anti-affinity, a spread over zones, or an affinity to their own zone. */
-function tied(pod: Pod): Pod {
+export function tied(pod: Pod): Pod {
   const { shape, workload } = pod;
   const at = Number(workload.slice(1));
   const own = (topologyKey: string) => ({ topologyKey, labels: [{ key: "app", operator: "In", values: [workload] }] });
@@ -46,7 +52,7 @@ function tied(pod: Pod): Pod {
 }
 
 /** Takes 5 µs, as a CEL expression does. */
-function slowly(selector: string, device: Device): boolean {
+export function slowly(selector: string, device: Device): boolean {
   for (const until = performance.now() + 0.005; performance.now() < until; );
   return selects(selector, device);
 }

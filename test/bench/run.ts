@@ -12,8 +12,10 @@ import { quietDay } from "./quiet-day.ts";
 import { report } from "./report.ts";
 import { rollout } from "./rollout.ts";
 import { runs } from "./runs.ts";
+import { scaling } from "./scaling/bench.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { spare } from "./spare.ts";
+import { surplus } from "./surplus.ts";
 import { sweep } from "./sweep.ts";
 import { wake } from "./wake.ts";
 import { why } from "./why.ts";
@@ -35,8 +37,10 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   report,
   rollout,
   runs,
+  scaling,
   "slow-readers": slowReaders,
   spare,
+  surplus,
   sweep,
   wake,
   why,
