@@ -16,6 +16,7 @@ import type { Operator } from "./operator.ts";
 import type { PredictionJudge } from "./predictions.ts";
 import type { Process } from "./process.ts";
 import { jobInvariants } from "./proof.ts";
+import { createOnSiteJudge, nothingFiresInRepair } from "./repairs-on-site.ts";
 import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { createWaitJudge } from "./waiting.ts";
 import { createWorkloadJudge, stuckWorkloadsAreListed } from "./workloads.ts";
@@ -61,6 +62,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
   const judgeWaits = createWaitJudge(happenings, { world, observed });
   const causes = operator && createCauseJudge({ world, observed });
   const workloadJudge = createWorkloadJudge({ world, observed });
+  const onSite = createOnSiteJudge({ world, observed });
   let workers = "";
   let apiSeenAt = 0;
   const down = new Map<string, Down>();
@@ -128,6 +130,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     if (judging.predictions) await judging.predictions.look();
     if (judging.judgeAllClear) wrong(allClearIsTrue, await judging.judgeAllClear());
     if (judging.judgeMassFailures) wrong(failedTogether, await judging.judgeMassFailures(isSeen && !isFrozen));
+    wrong(nothingFiresInRepair, onSite.look(isCalm && isSeen));
     await workloadJudge.look(isCalm && isSeen);
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [], workloads = [] } = Object.groupBy(await attention.all(), groupOf);
@@ -150,6 +153,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     for (const [name, judge] of Object.entries({ ...capacity?.periodic, ...mains?.periodic })) wrong(name, judge(shown));
     messages?.read(shown);
     wrong(namesItsCause, causes?.read(shown));
+    onSite.read(shown);
     operator?.read(shown);
     wrong(stuckWorkloadsAreListed, workloadJudge.read(workloads));
     wrong("no version goes backwards", judgeVersions({ world, observed }));
