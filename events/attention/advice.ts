@@ -34,6 +34,12 @@ export const manualStep = (code: ManualCode, hands: string, machine: string, ...
   manual: { code, machine },
 });
 
+/** The outage of the API has an entry of its own, which says how to end it. */
+export const restoreApiFirst = (machine: string): Advice => ({
+  hands: `Restore the Kubernetes API first: Lightsout needs it to bring ${machine} back`,
+  commands: [lightsout("status"), lightsout("why", machine)],
+});
+
 const returnFirst = (machine: string): string => `Return ${machine} to service first`;
 
 export const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>

@@ -1,5 +1,6 @@
 // What the open runs do for a machine, and what they need from a person.
 
+import { controlPlaneLost } from "../catalogue/cluster.ts";
 import { hypervisorLost, reviveRequested } from "../catalogue/power.ts";
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { approvalCommand } from "../problems/approval-command.ts";
@@ -41,6 +42,13 @@ export function handlingRun(machine: string, site: SiteRecords): RunSummary | un
     return run.status !== "asking" && run.status !== "parked" && hasAim(run, site);
   });
   return handling.find(isRestarting) ?? handling[0];
+}
+
+/** Whether nothing can bring the machine back before the Kubernetes API returns. Hosts and a lost quorum are recovered without the API. */
+export function waitsForApi(machine: string, site: SiteRecords): boolean {
+  const needsNoApi = (run: RunSummary): boolean =>
+    isRestarting(run) || [controlPlaneLost.type, hypervisorLost.type].some((type) => type === builtinTypeOf(run.event));
+  return site.areNodesStale === true && !site.isObserved?.(machine) && !runsOf(machine, site).some(needsNoApi);
 }
 
 /** Whether the run waits for a person and may have switched its machine off. Other commands wait behind it. */

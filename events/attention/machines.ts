@@ -13,7 +13,7 @@ import { hasBmcAndOutlets } from "./devices.ts";
 import { downHosts, problemsOfHosts } from "./hosts.ts";
 import { leftOffByFunctions } from "./left-off.ts";
 import { lostMachines } from "./lost.ts";
-import { handlingRun, isBlocked, isStoppedMidway } from "./machine-runs.ts";
+import { handlingRun, isBlocked, isStoppedMidway, waitsForApi } from "./machine-runs.ts";
 import { manualFences } from "./manual-fences.ts";
 import { nextAction, nextActionOfGroup } from "./next-action.ts";
 import { overdueFunctions } from "./overdue.ts";
@@ -261,6 +261,7 @@ function recoveryState(run: RunSummary, site: SiteRecords): string {
   if (!canBeCut(site.placeOf(machine))) return "Lightsout cannot power-cycle it";
   if (!switched && isHeld(machine, site)) return "a hold prevents its recovery";
   if (!switched && site.isObserved?.(machine)) return "its trust level, observe, prevents its recovery";
+  if (waitsForApi(machine, site)) return "its recovery is waiting for the Kubernetes API";
   const isDeviceSilent = site.power.get(machine)?.silent !== undefined;
   const isWaiting = isBlocked(run) || isDeviceSilent || site.freeze !== undefined || (!switched && site.paused?.has(machine));
   return isWaiting ? "its recovery cannot continue yet" : "its recovery has started";

@@ -8,7 +8,7 @@ import { runText } from "../runs/run-words.ts";
 import { isRecovery } from "../state/incidents.ts";
 import { failedRevival } from "../state/ledger.ts";
 import { confirmOffCommand, manualFenceOf, manualFenceText } from "../state/manual-fence.ts";
-import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, manualStep } from "./advice.ts";
+import { adviceForHold, adviceForMarks, adviceForQuarantine, byHand, lookAt, manualStep, restoreApiFirst } from "./advice.ts";
 import { describeFailure, hasBmcAndOutlets, isRejected } from "./devices.ts";
 import { awaitsInstall, isCertain, withAdviceOf } from "./diagnosed.ts";
 import { adviceForGuest } from "./hosts.ts";
@@ -21,6 +21,7 @@ import {
   isStoppedMidway,
   openRevivalOf,
   runsOf,
+  waitsForApi,
 } from "./machine-runs.ts";
 import { isDown, isOff, type SiteRecords } from "./site.ts";
 
@@ -40,7 +41,7 @@ export function nextAction(machine: string, site: SiteRecords): Advice {
   const overriding = first(ifPauseHoldsPods, adviceForGuest, duringManualFence, adviceForHold, whileRunWaitsForPerson, ifHalfInstalled);
   if (overriding) return overriding;
 
-  const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifBusy, ifOff, duringRun, ifLost);
+  const advice = first(ifQuarantined, ifAttested, ifMarked, ifDeviceFails, ifAskedToCheck, ifBusy, ifOff, ifApiIsDown, duringRun, ifLost);
   const diagnosis = site.diagnoses?.get(machine);
   if (!advice) return diagnosis?.advice ?? { commands: [lightsout("why", machine)] };
   if (!diagnosis || !isCertain(diagnosis)) return advice;
@@ -172,6 +173,8 @@ const ifOff: Rule = (machine, site) => {
     return manualStep("power-on", `Power on ${machine} ${inObserveMode}`, machine, lightsout("trust", machine, "ask"), powerOn);
   return { commands: [powerOn, lightsout("power off", machine)] };
 };
+
+const ifApiIsDown: Rule = (machine, site) => (isDown(machine, site) && waitsForApi(machine, site) ? restoreApiFirst(machine) : undefined);
 
 const duringRun: Rule = (machine, site) => {
   const run = handlingRun(machine, site);

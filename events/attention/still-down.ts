@@ -1,6 +1,8 @@
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import type { NewEntry } from "../problems/list.ts";
+import { renderAdvice } from "../problems/render.ts";
 import { isRecovery } from "../state/incidents.ts";
+import { restoreApiFirst } from "./advice.ts";
 import type { MergedProblem } from "./diagnosed.ts";
 import { handlingRun, isBlocked, isRestarting } from "./machine-runs.ts";
 import { nextActionOfGroup } from "./next-action.ts";
@@ -44,4 +46,16 @@ export function stillDown(before: readonly NewEntry[], now: readonly NewEntry[],
       };
     }),
   ];
+}
+
+/** Without the Kubernetes API, a diagnosis stays listed as it was. Its advice must still be something that works now. */
+export function withCurrentAdvice(entry: NewEntry, site: SiteRecords): NewEntry {
+  const { hands, machines } = entry;
+  const [first] = machines;
+  // Manual work on an unhealthy machine, such as replacing a disk, needs no API.
+  if (first === undefined || (entry.kind === "sick" && hands !== undefined)) return entry;
+  const down = machines.filter((machine) => isDown(machine, site));
+  const current = down.length > 0 ? nextActionOfGroup(down, site) : restoreApiFirst(first);
+  const { hands: _, ...kept } = entry;
+  return { ...kept, ...renderAdvice(current) };
 }

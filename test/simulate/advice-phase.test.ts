@@ -41,6 +41,14 @@ test("the operator does not confirm a machine that has only lost its network, an
   expect(story).not.toMatch(/unplugs|\$ lightsout attest|intent "[^"]*taint/);
 });
 
+// A short form of seed 10528117.
+test("if the API goes down behind a recovery that waits, the entries of that machine point to the API", async () => {
+  const happenings = [happening(60, "hangs", "worker-1"), happening(900, "hangs", "worker-2")];
+  happenings.push(happening(2100, "hangs", "cp-1"), happening(2100, "hangs", "cp-3"));
+  const story = await storyOf(lasting(40, happenings, { machines: 10, fleetBudget: 1, advicePhase: { happenings: [] } }));
+  expect(story).toMatch(/list .*worker-2.*\[Restore the Kubernetes API first/);
+});
+
 /** Replaces the advice of every problem. */
 const advising = (advice) => ({
   status: (status) => ({ ...status, problems: status.problems.map((entry) => ({ ...entry, advice: suggestionsOf(advice) })) }),

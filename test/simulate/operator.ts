@@ -25,7 +25,8 @@ const turnMs = 25 * minuteMs;
 /** The operator works in the first half of each day, so that questions also go unanswered. */
 const isOnDuty = (ms: number): boolean => ms % (24 * hourMs) < 12 * hourMs;
 
-const onlyShows = /^lightsout (why|show|doctor|capacity|machines|runs|config check|recover$|report($| --)|gpus (report|--faults|\S+$))/;
+const onlyShows =
+  /^lightsout (status|why|show|doctor|capacity|machines|runs|config check|recover$|report($| --)|gpus (report|--faults|\S+$))/;
 /** The approval of a host's power cycle needs its name, which overrides nothing. */
 const wipesOrOverrides = /^lightsout (rebuild|install|attest|trust)\b|(?<!^lightsout approve \S+ )--confirm|--force|talosctl .*reset/;
 /** Orders that no storm and no budget holds back. */

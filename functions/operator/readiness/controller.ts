@@ -37,6 +37,8 @@ export function readinessController(sources: SurveySources, intervalMs?: number)
       return !problems || codes.has("unread") ? Math.min(startingMs + ageMs, everyMs) : undefined;
     },
     async problems(): Promise<readonly Problem[] | undefined> {
+      // A survey in the first moments of an API outage blames the guards, and that entry would stay until the API is back.
+      if (sources.ports.cluster.seen()?.reachable === false && problems?.some(({ subject }) => subject === "unchecked")) return undefined;
       if (!problems?.some(({ kind }) => kind === "quorum")) return problems;
       // Drop the `quorum` problem if a listed problem explains it. The attention list merges problems by machine, which does not work here:
       // the problem of one etcd member blocks the recovery of the other control planes.

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { lightsout, nextActionOfGroup, renderProblem } from "#events";
 import { lostControlPlanes, problemsOfMachines } from "#events/attention/machines.ts";
 import { mergeProblems } from "#events/attention/merge.ts";
-import { stillDown } from "#events/attention/still-down.ts";
+import { stillDown, withCurrentAdvice } from "#events/attention/still-down.ts";
 import { problemsOfWaits } from "#events/attention/waits.ts";
 
 const since = "2026-01-01T00:00:00.000Z";
@@ -125,6 +125,22 @@ test("the problems and the advice for each state of a machine", () => {
     control plane, off -> off/w: power on w, show r1
     control plane, repairable -> control-plane/w: repair w"
   `);
+});
+
+test("without the API, a machine's advice is to restore the API, unless its recovery needs none", () => {
+  const controlPlane = { place: { role: "control-plane" }, isApiDown: true };
+  expect(adviceFor({ w: { isApiDown: true } })).toEqual(["lost/rack a: [other], status, why w"]);
+  expect(adviceFor({ w: { ...controlPlane, run: recovery } })).toEqual(["control-plane/w: [other], status, why w"]);
+  const run = { ...recovery, event: { type: "control-plane-lost" } };
+  expect(adviceFor({ w: { ...controlPlane, run } })).toEqual(["control-plane/w: show r1, why w"]);
+});
+
+test("without the API, a diagnosis that stays listed gets current advice", () => {
+  const site = siteOf({ w: { isApiDown: true, run: recovery }, sick: { isReady: true } });
+  const handsOf = (kind, machine, advice) => withCurrentAdvice(renderProblem({ kind, machines: [machine], ...advice }), site).hands;
+  expect(handsOf("down", "w", { commands: [lightsout("show", "r1")] })).toContain("Restore the Kubernetes API");
+  expect(handsOf("sick", "sick", repairable.advice)).toContain("Restore the Kubernetes API");
+  expect(handsOf("sick", "sick", broken.advice)).toBe("Check its disk");
 });
 
 test("a group advises for its first machine that needs a person", () => {
