@@ -13,7 +13,7 @@ export const scaleUpData = { pool: "gpu", add: 1 };
 
 const sleepsWithinMs = 12 * 60_000;
 /** The speed of the lab's clock while no run is open. */
-const idleSpeed = 60;
+const idleSpeed = 40;
 
 /**
  * Gives the recovered machine a Job, so that it stays awake, and waits for the spare to sleep. The wait may end without that, because the
