@@ -28,7 +28,7 @@ export async function capacity([pool, ...more]: readonly string[], _: Send, { op
 
 function machineText({ gpus, name, next, sleepsAt, state, stays, why }: CapacityRow): string {
   const subject = gpus?.used === undefined ? name : `${name} (${gpus.used} of ${gpus.total} GPUs)`;
-  if (sleepsAt) return `${subject} sleeps at ${sleepsAt} if it stays idle`;
+  if (sleepsAt) return `${subject} sleeps at ${sleepsAt} unless it is needed${next ? `: ${next}` : ""}`;
   const reason = stays ?? next ?? why;
   return cut(`${subject} is ${state === "serving" ? "awake" : state}${reason ? `: ${reason}` : ""}`, 160);
 }

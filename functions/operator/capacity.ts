@@ -133,7 +133,9 @@ function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) =>
   const { lately, sleepsAt, stays } = learned;
   const awake = { state, since: timeOf(lately?.at(-1)?.at), why: wokenFor(lately?.at(-1)?.causes) };
   if (sleepsAt === undefined) return { ...awake, stays, next: stays && `stays: ${stays}` };
-  return observed ? { ...awake, next: "would sleep, but trust is observe" } : { ...awake, sleepsAt: iso(sleepsAt) };
+  if (observed) return { ...awake, next: "would sleep, but trust is observe" };
+  const next = member.node?.pods.length ? "its pods fit on other machines, and will be evicted" : undefined;
+  return { ...awake, next, sleepsAt: iso(sleepsAt) };
 }
 
 function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[] {

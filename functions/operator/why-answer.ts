@@ -104,12 +104,13 @@ export function lastNews(
   const notable = lastNotable(runs);
   const news = recovery ?? resultOf(notable, machine);
   const waiting = downtimes?.find(({ ready }) => !ready);
-  if (waiting) return `${news.replace(/\.$/, "")}. ${waiting.text}`;
+  const afterNews = (text: string): string => `${news.replace(/\.$/, "")}. ${text}`;
+  if (waiting) return afterNews(waiting.text);
   if (awake === undefined || incident?.state === "open") return news;
   // The result of a wake names the pods of that time, which may have ended since.
   const wasWoken = notable?.summary.outcome?.status === "ok" && builtinTypeOf(notable.summary.event) === wakeRequested.type;
   if (wasWoken && recovery === undefined) return `${machine} was woken (${notable.cause?.text}). ${awake}`;
-  return notable || recovery !== undefined ? `${news}. ${awake}` : awake;
+  return notable || recovery !== undefined ? afterNews(awake) : awake;
 }
 
 function resultOf(notable: Why["runs"][number] | undefined, machine: string): string {

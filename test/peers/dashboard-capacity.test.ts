@@ -17,7 +17,7 @@ test.skipIf(!chromium)("on a phone, the capacity page shows each machine's GPUs,
   const browser = await startChromium(chromium);
   context.onTestFinished(() => browser.close());
   const page = await openPage(browser, `${lightsout.url}/#/capacity`, phone);
-  for (const text of ["Tesla-T4 3 of 4 in use, 0 asleep", "0 of 2 in use, 2 asleep", "it runs default/train"]) await sees(page, text);
+  for (const text of ["Tesla-T4: 3 of 4 in use, 0 asleep", "0 of 2 in use, 2 asleep", "it runs default/train"]) await sees(page, text);
   const rowOf = (hasText: string) => page.locator("li", { hasText }).innerText();
   expect(await rowOf("gpu-4 is awake")).toMatch(/it runs default\/train.*Tesla-T4\s+3 of 4 GPUs in use/s);
   expect(await rowOf("gpu-2 is asleep")).toMatch(/Unknown model\s+2 GPUs/);

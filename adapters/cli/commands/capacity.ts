@@ -104,7 +104,8 @@ function linesOf(view: CapacityView, most: number, { rack }: GroupOptions): Line
 
 /** One row for the machines of a pool with the same state, GPU model and next step. The largest groups come first. */
 function grouped(machines: readonly CapacityRow[]): CapacityRow[] {
-  const nextOf = ({ name, next, sleepsAt }: CapacityRow) => (sleepsAt ? "idle, so they will sleep" : next?.replaceAll(name, "<machine>"));
+  const nextOf = ({ name, next, sleepsAt }: CapacityRow) =>
+    sleepsAt ? (next ?? "idle, so they will sleep") : next?.replaceAll(name, "<machine>");
   const groups = [...Map.groupBy(machines, (one) => `${one.pool} ${one.state} ${one.gpus?.model} ${nextOf(one)}`).values()];
   return groups
     .toSorted((a, b) => b.length - a.length)

@@ -12,7 +12,7 @@ export const defaultRack = { machines: [...closet, spare], more: { pools: { gpu:
 export const scaleUpData = { pool: "gpu", add: 1 };
 
 const sleepsWithinMs = 12 * 60_000;
-/** The speed of the lab's clock while no run is open. */
+/** The speed of the lab's clock until the spare begins to shut down. */
 const idleSpeed = 40;
 
 /**
@@ -23,12 +23,10 @@ export async function letSpareSleep(lab: Lab, recovered: string, say: (line: str
   const { clock, rack } = lab;
   rack.kube.addPod({ name: "render", node: recovered, owner: "Job", requests: { "nvidia.com/gpu": "1" } });
   say(`The GPU pool scales with demand. ${spare.name} has no work, so it sleeps after ten idle minutes (a few seconds here)`);
-  const hasSlept = async (): Promise<boolean> =>
-    (await lab.lightsout.worker.runs.since(0, spare.name)).some((run) => run.function === "sleep" && run.status === "finished");
-  const end = clock.mono() + sleepsWithinMs;
-  while (clock.mono() < end && !(await hasSlept())) {
-    clock.speed((await lab.lightsout.worker.runs.open()).length === 0 ? idleSpeed : labSpeed);
-    await clock.sleep(5000);
+  for (const end = clock.mono() + sleepsWithinMs; clock.mono() < end; await clock.sleep(5000)) {
+    const sleep = (await lab.lightsout.worker.runs.since(0, spare.name)).find((run) => run.function === "sleep");
+    if (sleep?.status === "finished") break;
+    clock.speed(sleep ? labSpeed : idleSpeed);
   }
   clock.speed(labSpeed);
 }

@@ -17,7 +17,7 @@ export function upcoming(now: number, holds: readonly Hold[], capacity: Board["c
       ),
     ),
     ...capacity.machines.flatMap(({ airsAt, name: machine, sleepsAt, wakesAt }) => [
-      ...at(sleepsAt, { machine, what: "goes to sleep if it stays idle", delay: "keep" }),
+      ...at(sleepsAt, { machine, what: "goes to sleep unless it is needed", delay: "keep" }),
       ...at(wakesAt, { machine, what: "wakes as scheduled" }),
       ...at(airsAt, { machine, what: "wakes for a check", delay: "hold" }),
     ]),

@@ -62,6 +62,23 @@ test("capacity shows each machine's GPU model and use, also while it sleeps or w
   expect(JSON.parse(await cli("capacity --json")).machines.at(-1)).not.toHaveProperty("gpus");
 });
 
+test("capacity says that the pods of a surplus machine will be evicted", async () => {
+  const { cli, pend, site } = await start({
+    machines: [
+      { name: "a", gpus: 4 },
+      { name: "b", gpus: 4 },
+    ],
+    scale: { consolidate: true },
+  });
+  await pend(3, 2);
+  site.world.workloads.set("web", { replicas: 2, gpus: 1 });
+  await site.clock.sleep(5 * minutes);
+  expect(await cli("capacity")).toContain("more than half used");
+  await pend(3, 0);
+  await site.clock.sleep(2 * minutes);
+  expect(await cli("capacity")).toMatch(/will be evicted; sleeps in 5\dm.* 1 of 4/);
+});
+
 test("why pod says why the sleeping machines are not woken", async () => {
   const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
   expect(await pend(8)).toMatch(/does not fit on any machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);

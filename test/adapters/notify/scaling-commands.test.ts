@@ -16,7 +16,7 @@ test("a viewer reads the capacity, and an operator requests machines", async () 
     await pass(length);
     return phones.write("vic", "capacity gpu");
   };
-  expect(await capacityAfter(1)).toMatch(/sleeps at [^T]*\d:\d\d.* if it stays idle/);
+  expect(await capacityAfter(1)).toMatch(/sleeps at [^T]*\d:\d\d.* unless it is needed/);
   expect(await capacityAfter(15)).toMatch(/^Pool gpu: 0 of .*\nNVIDIA L40S: 0 of \d+ GPUs in use.*\nAsleep: gpu-/);
 
   expect(await phones.write("vic", "scale gpu +1")).toContain("needs the role operator");

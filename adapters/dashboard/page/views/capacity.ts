@@ -29,10 +29,10 @@ export function Capacity({ board }: { board: Board }): View {
         ${lines("Pods waiting for a machine", waiting)}
         ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([refreshCount.value, causes]) })}
         ${lines("Wake requests", others.map(causeLine))}
+        ${lines("GPUs", gpus.map(modelLine))}
         ${machineLists(capacity)}
       </div>
       <div>
-        ${lines("GPUs", gpus.map(modelLine))}
         ${power(board)}${savings(history.saved)}
         ${history.awake.length > 0 && awakeChart(board)}
         ${lines("Pools", pools.map(poolLine))}${lines("Batteries", ups.map(upsLine))}
@@ -137,7 +137,7 @@ function machineLine(row: CapacityRow): Line {
   return {
     ...{ key: name, is, subject: name, to: toMachine(name) },
     what: sleepsAt
-      ? `goes to sleep at ${when(Date.parse(sleepsAt))} if it stays idle`
+      ? `goes to sleep at ${when(Date.parse(sleepsAt))} unless it is needed`
       : joined([does, since && `since ${when(Date.parse(since))}`], " "),
     below: joined([...reasons, readyAt && readyText(readyAt), wakesAt && `timed wake at ${when(Date.parse(wakesAt))}`], "; "),
     beside: gpuUse(row),
@@ -161,7 +161,7 @@ const unknownModel = "Unknown model";
 const modelLine = ({ asleep, model = unknownModel, total, used }: NonNullable<Board["capacity"]["gpus"]>[number]): Line => ({
   key: model,
   is: asleep === total ? "asleep" : "ready",
-  subject: model,
+  subject: `${model}:`,
   what: `${used === undefined ? "?" : figure(used)} of ${figure(total)} in use, ${figure(asleep)} asleep`,
 });
 
