@@ -1,17 +1,28 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, ifAnswered, switchesOff } from "#events";
+import type { Machine } from "#adapters/inventory/port.ts";
+import { allowsRepair } from "../shared/rules/repair.ts";
+import { type ActIntent, drillRequested, isGpuRepair, rebootLabelled, ifAnswered, isBuiltinThat, isSickRepair, switchesOff } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isTalosSilent } from "../shared/probes/talos-health.ts";
-import { isAutomatic, isPreflight, preparesStop, recovers, revives } from "../shared/rules/acts.ts";
+import { isAutomatic, isPreflight, preparesStop, recovers } from "../shared/rules/acts.ts";
 import { hindranceOfReach } from "../shared/rules/recovery/preconditions.ts";
 import { allow, ask, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 import { cannotBeCut } from "../shared/rules/ways.ts";
 
-/** Whether the action begins a graceful restart that is verified through Talos. A hung BMC must be revived before `--hard` can work. */
+/** Whether the action begins a graceful restart that is verified through Talos. */
 function beginsPlannedRestart(intent: ActIntent): boolean {
   const { aim, own, uses } = intent.function;
   const isHard = (intent.event.data as { hard?: boolean }).hard === true;
-  return preparesStop(intent) && aim === "on" && (!own || uses.includes("talos")) && !isHard && !revives(intent);
+  return preparesStop(intent) && aim === "on" && (!own || uses.includes("talos")) && !isHard;
+}
+
+/** Whether the run may restart the machine through its BMC or outlets. That needs no Talos API, and is the cure for one that has hung. */
+function mayPowerCycle({ function: { acts, on, own }, step }: ActIntent, machine: Machine): boolean {
+  if (cannotBeCut(machine)) return false;
+  if (own) return acts.some((verb) => verb === "reset" || (switchesOff(verb) && verb !== "os-shutdown"));
+  if (isBuiltinThat(isSickRepair, on)) return allowsRepair(machine, "power-cycle") || step.startsWith("power-cycle: ");
+  if (isBuiltinThat(isGpuRepair, on) || on === rebootLabelled) return (machine.gpuFaults?.upTo ?? "reboot") !== "reboot";
+  return acts.includes("power-off");
 }
 
 function concerns(intent: ActIntent): boolean {
@@ -22,9 +33,9 @@ function concerns(intent: ActIntent): boolean {
 }
 
 /**
- * Protects a machine whose Talos API has been silent for five minutes while its Node was Ready. Planned restarts are refused before the
- * drain, except with `--hard`, and automatic repairs wait. If the kubelet's port was silent too, a recovery asks for approval unless the
- * machine is off.
+ * Protects a machine whose Talos API has been silent for five minutes while its Node was Ready. A restart that needs Talos is refused before
+ * the drain, or waits if it is automatic. A power cycle is allowed. If the kubelet's port was silent too, a recovery asks for approval
+ * unless the machine is off.
  */
 export function outOfReachGuard(
   { history, inventory, power, talos }: Pick<Ports, "history" | "inventory" | "power" | "talos">,
@@ -52,10 +63,13 @@ export function outOfReachGuard(
           about: ["silent-ports"],
         };
       }
+      // A drill takes the silence of the machine's ports as evidence that its power is off.
+      const isBlindDrill = intent.function.on === drillRequested && record.isKubeletSilent;
+      if (mayPowerCycle(intent, machine) && !isBlindDrill) return allow("a power cycle does not need Talos");
       if (node && node.ready !== "true") return allow("its Node is not Ready, so a restart may help");
       if (!(await isTalosSilent(machine, node, talos))) return allow("Talos answers now");
-      const advice = `Fix the firewall or the route. To restart it without a drain: lightsout power cycle ${machine.name} --hard`;
-      const reason = `a restart could not be verified: ${why}. ${advice}`;
+      const restart = cannotBeCut(machine) ? "restart the machine manually" : `run lightsout power cycle ${machine.name}`;
+      const reason = `this restart needs Talos, but ${why}. Check the firewall and the route. If the Talos API has hung, ${restart}`;
       return isAutomatic(intent) ? wait(reason) : held(intent, reason);
     },
   };

@@ -68,8 +68,8 @@ async function request(type: string, data: object = {}): Promise<string> {
 
 await until("both workers are reported as out of reach", async () => (await unreachedMachines()).length === 2);
 const bootId = rack.host("w-1").bootId();
-assert.match(await request("power-cycle"), /^refused: .*10\.0\.0\.11 on TCP ports 50000 .* and 10250/);
-assert.equal(rack.host("w-1").bootId(), bootId);
+assert.match(await request("power-cycle"), /^ok/);
+assert.notEqual(rack.host("w-1").bootId(), bootId);
 
 startTunnel();
 await until("the tunnel has cleared the problem", async () => (await unreachedMachines()).length === 0);

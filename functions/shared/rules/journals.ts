@@ -10,6 +10,9 @@ export const hasDone = (entries: readonly Entry[], step: string): boolean =>
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
 
+/** The step that records whether Talos was silent before the machine was shut down without it. Its name can have a prefix. */
+export const silentTalosStep = "check whether Talos is silent";
+
 /** The step in which an upgrade waits for a Talos below 1.13, which installs on its way down. */
 export const installerStep = "its installer has ended";
 

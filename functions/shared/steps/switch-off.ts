@@ -23,6 +23,7 @@ import type { StartedSince } from "./restarted.ts";
 import { orBackInService } from "./service.ts";
 import { type Adapt, type Condition, onlyIf } from "./steps.ts";
 import { shutdownOs } from "./talos.ts";
+import { noteSilentTalos } from "./talos-health.ts";
 
 /**
  * How long to wait after Talos has stopped answering. It closes its port before it unmounts its disks, and only a BMC could show when it
@@ -69,6 +70,7 @@ export async function halt(
   const steps = { read: "see whether Talos can shut it down", ask: "cut it without a shutdown" };
   let found = await step.read(steps.read, look);
   if (found === "BMC") {
+    await noteSilentTalos(machine, step, ports);
     const ask = `Neither Talos nor a BMC can shut ${machine} down. Turn its outlets off anyway? Shut it down by hand first, if you can`;
     const needless = resolvedIf(async (signal) => (await look(signal)) !== "BMC");
     const question: Question<Awaited<ReturnType<typeof look>>> = {
@@ -108,6 +110,7 @@ export async function shutDownIf(machine: string, step: Step, ports: Ports, cond
 /** Returns the action that asks the operating system to shut down, through Talos or through the BMC. */
 export async function shutdown(machine: string, step: Step, ports: Ports): Promise<Act> {
   const asked = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal));
+  if (asked === "BMC") await noteSilentTalos(machine, step, ports);
   return asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports);
 }
 

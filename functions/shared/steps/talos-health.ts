@@ -1,8 +1,8 @@
-import { explain, minuteMs, type Step, TerminalError } from "#events";
+import { explain, ifAnswered, minuteMs, type Step, TerminalError } from "#events";
 import type { PublicPorts } from "../define/define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { isTalosSilent, judgeTalos, readAnywhere, type TalosVerdict } from "../probes/talos-health.ts";
-import { talosFaultSuffix } from "../rules/journals.ts";
+import { silentTalosStep, talosFaultSuffix } from "../rules/journals.ts";
 import { misconfigurationOf } from "../rules/talos-health.ts";
 
 /** A site's own function has the Talos port only if it lists it in `uses`. */
@@ -11,9 +11,28 @@ export type TalosHealthPorts = Pick<PublicPorts, "inventory" | "cluster"> & Part
 export const hasTalosAccess = (ports: TalosHealthPorts): ports is TalosHealthPorts & Pick<PublicPorts, "talos"> =>
   ports.talos !== undefined && !ports.talos.absent;
 
+/** Records whether Talos is silent beside a Ready Node before a shutdown, so that the restart is not blamed for that silence. */
+export async function noteSilentTalos(machine: string, step: Step, ports: TalosHealthPorts): Promise<void> {
+  if (!hasTalosAccess(ports) || ports.cluster.absent) return;
+  const isSilent = async (signal: AbortSignal): Promise<boolean> => {
+    const node = await ports.cluster.node(machine, signal);
+    return node?.ready === "true" && (await isTalosSilent(ports.inventory.machine(machine), node, ports.talos, signal));
+  };
+  await step.read(silentTalosStep, async (signal) => (await ifAnswered(() => isSilent(signal), signal)) ?? false);
+}
+
+async function wasSilentBefore(machine: string, { self }: Step, { history }: TalosHealthPorts): Promise<boolean> {
+  if (await history?.foundTalosSilent?.(machine, self.run)) return true;
+  const record = await history?.outOfReach?.(machine);
+  if (!history || !record) return false;
+  const requestAgeMs = (await history.eventAgo?.(self.position)) ?? Number.POSITIVE_INFINITY;
+  // The minute allows for the clock of another Lightsout instance.
+  return history.now() - record.since >= requestAgeMs + minuteMs;
+}
+
 /**
- * Says that Talos is not checked, if it was out of reach before this run was requested and still is. A silence that began later may be the
- * run's own doing, such as a configuration that closes the firewall, and must fail the verification.
+ * Says that Talos is not checked, if it was out of reach before this run's request or shutdown, and still is. A silence that began later
+ * may be the run's own doing, such as a configuration that closes the firewall, and must fail the verification.
  */
 export async function whyTalosIsUnchecked(
   machine: string,
@@ -21,13 +40,8 @@ export async function whyTalosIsUnchecked(
   ports: TalosHealthPorts,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  if (!hasTalosAccess(ports)) return undefined;
-  const { cluster, history, inventory, talos } = ports;
-  const record = await history?.outOfReach?.(machine);
-  if (!history || !record) return undefined;
-  const requestAgeMs = (await history.eventAgo?.(step.self.position)) ?? Number.POSITIVE_INFINITY;
-  // The minute allows for the clock of another Lightsout instance.
-  if (history.now() - record.since < requestAgeMs + minuteMs) return undefined;
+  if (!hasTalosAccess(ports) || !(await wasSilentBefore(machine, step, ports))) return undefined;
+  const { cluster, inventory, talos } = ports;
   const isSilent = await isTalosSilent(inventory.machine(machine), await cluster.node(machine, signal), talos, signal);
   return isSilent ? "Talos was not checked, because Lightsout cannot reach it" : undefined;
 }

@@ -47,6 +47,7 @@ export const powerTitles: TitleTable = {
     "how long it must stay off": "Read the minimum off time",
     "let it finish its shutdown": "Wait for the shutdown to finish",
     "give it time to boot": "Wait for the machine to boot",
+    "check whether Talos is silent": "Check whether Talos responds",
     "who can ask it to shut down": "Choose a shutdown method",
     "see that it can be asked to shut down": "Check for a shutdown method",
     "see whether nothing can shut it down": "Check for a shutdown method",

@@ -86,22 +86,39 @@ test("its stateless pods are still evicted early", async () => {
   expect([(await runOf(site, "evict-early"))?.outcome?.status, sent(site)]).toEqual(["ok", []]);
 });
 
-test.each([
-  ["power cycle w-1", "power-cycle"],
-  ["drill w-1", "drill"],
-])("%s is refused before the drain", async (command, name) => {
+test("a drill is refused before the drain", async () => {
   const site = await behindFirewall();
-  await site.cli(command);
+  await site.cli("drill w-1");
   await site.pass(1);
-  if (name === "drill") await site.cli(`approve ${(await runOf(site, name)).run} --yes`);
+  await site.cli(`approve ${(await runOf(site, "drill")).run} --yes`);
   await site.pass(1);
-  expect(await runOf(site, name)).toMatchObject({ outcome: { status: "refused" }, reason: expect.stringMatching(/50000.*--hard/) });
+  expect(await runOf(site, "drill")).toMatchObject({ outcome: { status: "refused" }, reason: expect.stringMatching(/50000.*firewall/) });
   expect([sent(site), serves(site)]).toEqual([[], true]);
+});
+
+test.each([0, 8])("a power cycle ends in service if the firewall closes %i minutes before the end of its drain", async (minutes) => {
+  const site = await start();
+  site.box.pods = [{ name: "web", owner: "Deployment/web" }];
+  site.world.api.drainMs = minutes * 60_000 + 30_000;
+  await site.cli("power cycle w-1");
+  site.box.host.isUnrouted = true;
+  await site.pass(minutes + 6);
+  expect([(await runOf(site, "power-cycle")).outcome?.status, sent(site), serves(site)]).toEqual(["ok", ["power-off", "power-on"], true]);
+});
+
+test("an automatic repair that may power-cycle does so although the Talos API has hung", async () => {
+  const site = await start({ worker: { repair: "power-cycle" } });
+  site.box.system.faults.silent = true;
+  await site.pass(8);
+  site.box.sickness.begin("startup-taint");
+  await site.pass(50);
+  expect([site.box.did.on, serves(site)], (await runOf(site, "repair")).reason).toEqual([1, true]);
 });
 
 test.each([
   [["power cycle w-1 --hard"], true],
   [["power off w-1", "power on w-1"], true],
+  [["power cycle w-1"], true],
   [["power cycle w-1"], false],
 ])("%j returns it to service (still unreachable: %s)", async (commands, isUnrouted) => {
   const site = await behindFirewall();

@@ -111,7 +111,7 @@ test.each(["on", "state"])("the notification of a failed wake has the error of t
     power[call] = fail("PCI device mapping not found");
     return fail("500")();
   };
-  expect(await site.ended(await site.say("wake-requested", { machine }))).toBe("failed");
-  await site.clock.sleep(6 * minutes);
+  site.world.workloads.set("train", { replicas: 1, gpus: 1 });
+  await site.clock.sleep(12 * minutes);
   expect(JSON.stringify(await site.runtime.attention.all())).toContain("PCI device mapping not found");
 });
