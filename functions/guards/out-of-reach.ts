@@ -1,11 +1,11 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import { allowsRepair } from "../shared/rules/repair.ts";
-import { type ActIntent, drillRequested, isGpuRepair, rebootLabelled, ifAnswered, isBuiltinThat, isSickRepair, switchesOff } from "#events";
+import { type ActIntent, drillRequested, ifAnswered, isBuiltinThat, isGpuRepair, isSickRepair, rebootLabelled, switchesOff } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { isTalosSilent } from "../shared/probes/talos-health.ts";
 import { isAutomatic, isPreflight, preparesStop, recovers } from "../shared/rules/acts.ts";
 import { hindranceOfReach } from "../shared/rules/recovery/preconditions.ts";
+import { allowsRepair } from "../shared/rules/repair.ts";
 import { allow, ask, type BuiltinGuard, held, wait } from "../shared/rules/verdict.ts";
 import { cannotBeCut } from "../shared/rules/ways.ts";
 

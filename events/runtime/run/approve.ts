@@ -15,6 +15,7 @@ import type { RunContext, RuntimeContext } from "../context.ts";
 import { type BuiltinApproval, isResolution, type Needless, neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { isUnlisted } from "../unlisted-people.ts";
+import { withDeviceResponse } from "./diagnosis.ts";
 import { sinceExpiry } from "./expiry.ts";
 import { defaultLimitMs } from "./limits.ts";
 import { endIfNeedless } from "./restarted.ts";
@@ -171,7 +172,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
     step,
     nonce: randomUUID(),
     digest,
-    ask: question.ask,
+    ask: withDeviceResponse(context, question.ask),
     plan: question.plan,
     from: question.from ?? approvers,
     ...(question.except === undefined ? {} : { except: question.except }),

@@ -18,12 +18,17 @@ export async function withDiagnosis(context: RunContext, end: End): Promise<End>
   return why === undefined ? end : { ...end, reason: `${end.reason}. ${why}` };
 }
 
-/** If a built-in run gives up after an act that was left undone, adds the device's last response to its reason. */
-export function withDeviceResponse({ journal, spec }: RunContext, end: End): End {
-  if (end.kind !== "finish" || !spec.hasBackstop || !["failed", "refused"].includes(end.status) || end.code === "needless") return end;
+/** Adds the device's last response to a message of a built-in run, if an act was left undone and none has succeeded since. */
+export function withDeviceResponse({ journal, spec }: RunContext, message: string): string {
   const last = journal.entries.findLast(
     (entry) => (entry.is === "done" && entry.seen) || (entry.is === "outcome" && entry.result === "done"),
   );
-  if (last?.is !== "done" || !last.seen || end.reason.includes(last.seen)) return end;
-  return { ...end, reason: `${end.reason}. Last seen at "${stepTitle(spec, last.step)}": ${last.seen}` };
+  if (!spec.hasBackstop || last?.is !== "done" || !last.seen || message.includes(last.seen)) return message;
+  return `${message}${/[.?]$/.test(message) ? "" : "."} Last seen at "${stepTitle(spec, last.step)}": ${last.seen}`;
+}
+
+/** Adds that response to the reason of a run that gives up. */
+export function withFailedAct(context: RunContext, end: End): End {
+  const givesUp = end.kind === "finish" && ["failed", "refused"].includes(end.status) && end.code !== "needless";
+  return givesUp ? { ...end, reason: withDeviceResponse(context, end.reason) } : end;
 }

@@ -21,7 +21,7 @@ import { backInService, recordedEnd } from "./called-off.ts";
 import { claimMachine } from "./claim.ts";
 import { afterCleanup } from "./cleanup.ts";
 import { countedCrashes, isWaitingInStep, maxCrashes, noteExecuting } from "./crashes.ts";
-import { withDeviceResponse, withDiagnosis } from "./diagnosis.ts";
+import { withDiagnosis, withFailedAct } from "./diagnosis.ts";
 import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, parkAfterCrashes, settleIntents } from "./interrupt.ts";
@@ -44,7 +44,7 @@ export type RunLeft = "finished" | "parked" | "let-go" | "taken";
 export async function executeRun(context: RunContext): Promise<RunLeft> {
   const { runtime, journal, control, name } = context;
   try {
-    const reached = await withDiagnosis(context, withDeviceResponse(context, await work(context)));
+    const reached = await withDiagnosis(context, withFailedAct(context, await work(context)));
     const end = reached.kind === "finish" ? await backInService(context, reached) : reached;
     if (end.kind === "parked") {
       await announceParked(context);

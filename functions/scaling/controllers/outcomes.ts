@@ -59,7 +59,7 @@ export function createOutcomeRecorder(
     await records.learn(machine, ({ sleep }) => (sleep?.run === run ? { sleep: undefined } : {}));
   };
 
-  const endPlannedWake = async (machine: string, run: string, status: RunStatus) => {
+  const endPlannedWake = async (machine: string, run: string, { reason, status }: Extract<Entry, { is: "finished" }>) => {
     const { entry, planned } = await ports.capacity.of(machine);
     if (planned?.run !== run) return;
     const serves = status === "ok" && !entry.asleep;
@@ -68,7 +68,7 @@ export function createOutcomeRecorder(
         if (!demand || (serves && demand.stopped)) return demand;
         if (serves) return { ...demand, failed: undefined };
         const failed = [...(demand.failed ?? []).filter((one) => one.run !== run), { machine, run }];
-        const why = `its last wakes have failed: ${listed(failed.map((one) => one.machine))}`;
+        const why = `its last wakes have failed: ${listed([...new Set(failed.map((one) => one.machine))])}. The last error: ${reason}`;
         return { ...demand, failed, ...(failed.length >= maxFailures && { stopped: { at: clock.now(), why } }) };
       });
     }
@@ -84,7 +84,7 @@ export function createOutcomeRecorder(
     const isRefusedOrder = finished.status === "refused" && !isPlanned(started);
     // A refusal on battery needs no backoff, because the planner itself waits until utility power is back.
     if (!isRefusedOrder && !entries.some(isRefusalByBattery)) await backOff(machine, run, kind, finished);
-    if (kind === "wake") await endPlannedWake(machine, run, finished.status);
+    if (kind === "wake") await endPlannedWake(machine, run, finished);
     else if (lastDisruption(entries) === undefined) await callOffSleep(machine, run);
     return kind;
   };

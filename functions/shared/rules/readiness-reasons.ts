@@ -106,7 +106,7 @@ export const reasons = {
   }),
   // The silence has already lasted five minutes when it is recorded.
   "out-of-reach": fault({
-    what: "cannot be reached by Lightsout, so planned restarts are refused and a recovery may need approval",
+    what: "cannot be reached by Lightsout, so restarts through Talos are refused and a recovery may need approval",
     hands: "Allow Lightsout's address on TCP ports 50000 and 10250 in the firewall, or add a route or a tunnel",
     afterMs: 0,
   }),

@@ -106,7 +106,8 @@ test("a sleep that is cancelled before the shutdown returns the machine to servi
 test.each(["on", "state"])("the notification of a failed wake has the error of the BMC's call %s", async (call) => {
   const site = await startAsleep({ machines: alike(1) });
   const power = site.world.ports.power.of(machine);
-  const fail = (text: string) => () => Promise.reject(new DeviceError("LO_BMC_REFUSED", { target: machine, operation: call, effect: "none" }, text));
+  const fail = (text: string) => () =>
+    Promise.reject(new DeviceError("LO_BMC_REFUSED", { target: machine, operation: call, effect: "none" }, text));
   power.on = () => {
     power[call] = fail("PCI device mapping not found");
     return fail("500")();

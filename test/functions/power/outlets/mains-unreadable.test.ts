@@ -40,3 +40,9 @@ test("a machine whose outlet stops responding after the cut is urgent, and comes
     what: expect.stringContaining("box may have no power"),
   });
 });
+
+test("the request to use the outlets says how the BMC has failed", async () => {
+  const { box, lose, question } = await startFed({ outlets: 1 }, "drilled");
+  box.bmc.ignores = 99;
+  expect(await question(await lose())).toMatch(/cannot power it off.*Last seen at .*device response/);
+});
