@@ -176,3 +176,14 @@ test.for([{}, { hasResetTime: false }] as const)("a hang behind ten minutes of B
     expect(sent()).toEqual(["force-off", "power-on"]);
   }),
 );
+
+test("foundOff: power-on starts a machine after a long power failure, because nothing was decided before it", () =>
+  play({ targetKeys: { foundOff: "power-on" } }, async ({ box, clock, pass, sent, setCord, until }) => {
+    box.bmc.log = [{ at: new Date(clock.now()).toISOString(), severity: "critical", message: "AC lost", power: "ac-lost" }];
+    box.host.whenMainsReturn = "off";
+    setCord(false);
+    await pass(35);
+    setCord(true);
+    await until(() => serves(box));
+    expect(sent()).toEqual(["power-on"]);
+  }));

@@ -100,6 +100,7 @@ test("a BMC that is dead like its host makes the run wait for longer than its ti
   expect([box.did, (await rig.summary(run))?.nextWake]).toEqual([untouched, undefined]);
 
   box.bmc.silent = false;
+  await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(box.did).toMatchObject({ off: 1, on: 1, taint: 1, untaint: 1 });
 });

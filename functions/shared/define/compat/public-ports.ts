@@ -60,5 +60,6 @@ export interface ExtendedPorts {
   readonly restrictions: PublicRestrictions;
   readonly history: Optional<History, "evidence" | "unfinishedUpgrades" | "lastBuild" | "lastVersion" | "repeatOffenders"
     | "lastHost" | "lastConfigChange" | "coldBootMs" | "eventAgo" | "lastApiOutage" | "silence" | "noteFirmware" | "outOfReach"
-    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "noteTalosRuns" | "moment" | "mono" | "unverifiedChange">;
+    | "apiOutageDuringLoss" | "isInBlackout" | "life" | "noteLife" | "noteTalosRuns" | "moment" | "mono" | "unverifiedChange"
+    | "foundTalosSilent">;
 }
