@@ -142,6 +142,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await scheduling.pod("default/web");
   api.addPod({ name: "model", namespace: "ml", node: "w1", owner: "ReplicaSet" });
   expect(await scheduling.tellPod?.("ml/model", { id: "r1", reason: "Tested", message: "it" })).toBe(true);
+  await scheduling.setSurplus("w1", true);
   const saved = (await scheduling.saveNode("w1")) ?? expect.unreachable();
   await scheduling.deleteNode("w1", saved);
   await scheduling.restoreNode("w1", saved);

@@ -1,20 +1,27 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { type Clock, minuteMs, timeoutOn } from "#events";
+import type { Member } from "../../shared/fleet/fleet.ts";
+import { unneededMs } from "../planner/down.ts";
 import { type ScaleRecords, withKeptAwake } from "../../shared/records/scaling.ts";
 
 /** The scaler waits for the answer, and plans no wake meanwhile. */
 const timeoutMs = 5000;
-const keptAwakeMs = 60 * minuteMs;
+/** A protected machine is kept this much longer than another machine needs to become surplus and be drained instead. */
+const marginMs = 10 * minuteMs;
 
 /**
- * Keeps a machine awake for an hour if a disruption budget protects one of its pods now, and returns whether it did. A sleep would evict the
- * other pods in vain, and repeated attempts would be reported as a problem. If the API does not answer, the sleep's drain finds the budget.
+ * With `consolidate`, keeps a machine awake if a disruption budget protects one of its pods now, and returns whether it did. A sleep would
+ * evict the other pods in vain, and repeated attempts would be reported as a problem.
  */
-export async function keepIfProtected(machine: string, cluster: Cluster, records: ScaleRecords, clock: Clock): Promise<boolean> {
-  const pods = await cluster.previewDrain(machine, timeoutOn(clock, timeoutMs)).catch(() => []);
-  const kept = pods.find(({ is }) => is === "protected");
+export async function keepIfProtected(member: Member | undefined, cluster: Cluster, records: ScaleRecords, clock: Clock): Promise<boolean> {
+  if (!member?.scale?.consolidate || !member.node?.pods.length) return false;
+  // If the preview fails, the sleep's drain still respects the budgets, and reports its own failure.
+  const previews = await cluster.previewDrain(member.name, timeoutOn(clock, timeoutMs)).catch(() => []);
+  // The machine's own pods do not count: Longhorn lifts their budgets only after the cordon.
+  const moving = new Set(member.node.pods.map(({ name }) => name));
+  const kept = previews.find(({ is, pod }) => is === "protected" && moving.has(pod));
   if (!kept) return false;
-  const next = { why: `a disruption budget protects ${kept.pod}`, until: clock.now() + keptAwakeMs };
-  await records.learn(machine, (learned) => withKeptAwake(learned, next));
+  const keptAwake = { why: `a disruption budget protects ${kept.pod}`, until: clock.now() + unneededMs(member) + marginMs };
+  await records.learn(member.name, (learned) => withKeptAwake(learned, keptAwake));
   return true;
 }

@@ -42,7 +42,7 @@ export const idleMs = ({ bootMs, scale }: Member): number => Math.max(millisecon
 const isEmpty = ({ node }: Member): boolean => node?.pods.length === 0;
 const isConsolidating = (member: Member): boolean => member.scale?.consolidate === true && !isEmpty(member);
 /** How long a machine must be unneeded before it sleeps. */
-const waitMs = (member: Member): number => Math.max(idleMs(member), isConsolidating(member) ? moveAfterMs : 0);
+export const unneededMs = (member: Member): number => Math.max(idleMs(member), isConsolidating(member) ? moveAfterMs : 0);
 /** The wait for a move has its own timer, so that it does not count as time in which the machine was empty. */
 const timerOf = (member: Member): string => (isConsolidating(member) ? `${member.name} with pods` : member.name);
 
@@ -81,12 +81,13 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));
-    const standings = standingsOf(fleet, load, free);
+    const keptForNow = serving.filter((member) => verdicts.has(member.name) && !staysForGood(member, storage));
+    const standings = standingsOf(fleet, load, free, keptForNow);
     const isSurplus = ({ name }: Member) => standings.get(name) === "surplus";
     const isUnneeded = (member: Member) =>
       !awaited.has(member.machine.node) && (isEmpty(member) || (isSurplus(member) && mayBeDrained(member)));
     const age = unneeded(serving.filter(isUnneeded).map(timerOf));
-    const inMs = (member: Member) => Math.max(0, waitMs(member) - age(timerOf(member)));
+    const inMs = (member: Member) => Math.max(0, unneededMs(member) - age(timerOf(member)));
     const needed = free.filter((one) => !isUnneeded(one));
     for (const member of needed) verdicts.set(member.name, { stays: whatItRuns(member, standings.get(member.name)) });
 
@@ -99,6 +100,9 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
   };
 }
 
+const staysForGood = ({ machine, node, scale }: Member, storage: StorageNodes): boolean =>
+  neverSleeps(machine, scale) !== undefined || node?.staysAwake === true || (typeof storage !== "string" && storage.has(machine.node));
+
 function machinesToTaint(surplus: readonly Member[], { members }: Fleet): Set<string> {
   // A machine keeps its taint while it falls asleep. Otherwise it would attract pods just before its cordon.
   const leaving = members.values().filter(({ node, run }) => node?.isSurplus && isSleep(run));
@@ -109,13 +113,14 @@ function machinesToTaint(surplus: readonly Member[], { members }: Fleet): Set<st
 function createSurplusChooser(clock: Clock, { selects }: Scheduling) {
   let standings: ReadonlyMap<string, Standing> = new Map();
   let chosenAt = Number.NEGATIVE_INFINITY;
-  return (fleet: Fleet, load: Load, free: readonly Member[]): ReadonlyMap<string, Standing> => {
+  return (fleet: Fleet, load: Load, free: readonly Member[], keptForNow: readonly Member[]): ReadonlyMap<string, Standing> => {
     if (clock.mono() - chosenAt < chooseEveryMs) return standings;
     const ours = standings.keys().filter((name) => standings.get(name) === "surplus");
     // The taints carry the choice over a restart, and to the next leader.
     const tainted = free.flatMap(({ name, node }) => (node?.isSurplus ? name : []));
     const earlier = [...new Set([...ours, ...tainted])];
-    standings = chooseSurplus({ fleet, load, busy: free.filter((one) => !isEmpty(one)), empty: free.filter(isEmpty), earlier, selects });
+    const busy = free.filter((one) => !isEmpty(one));
+    standings = chooseSurplus({ fleet, load, busy, empty: free.filter(isEmpty), keptForNow, earlier, selects });
     chosenAt = clock.mono();
     return standings;
   };
@@ -214,7 +219,7 @@ function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], 
     .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));
   return inOrder.map((member, index) => {
     if (index >= spare) return [member.name, { stays: `pool ${name} keeps ${minimum} awake` }];
-    const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(waitMs(member))}`;
+    const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(unneededMs(member))}`;
     return [member.name, { inMs: inMs(member), why, drain: !isEmpty(member) }];
   });
 }

@@ -17,12 +17,14 @@ interface Choosing {
   readonly busy: readonly Member[];
   /** The empty machines that may sleep. */
   readonly empty: readonly Member[];
+  /** The machines that stay awake for a reason that will end, such as a request or a periodic wake. */
+  readonly keptForNow: readonly Member[];
   /** The last surplus, in the order in which it was chosen. */
   readonly earlier: readonly string[];
   readonly selects: Scheduling["selects"];
 }
 
-type Busy = Member & { readonly node: NodeLoad };
+type Serving = Member & { readonly node: NodeLoad };
 
 /** With `drain`, no taint keeps evicted pods off the machines that are drained next. So only this many are chosen at a time. */
 const maxUntainted = 10;
@@ -43,7 +45,7 @@ export function mayBeDrained({ node, observed, scale }: Member): boolean {
 }
 
 /** Measures of a machine's idle draw, the best first. The draw itself is known only after a sleep, and only if the BMC reports it. */
-const drawOf = ({ learned, machine, node: { free, template } }: Busy): (number | undefined)[] => [
+const drawOf = ({ learned, machine, node: { free, template } }: Serving): (number | undefined)[] => [
   learned.idleWatts,
   machine.watts,
   gpuUseOf(template, free).total,
@@ -62,9 +64,9 @@ function drawsMore(one: Ranked, other: Ranked): boolean {
 /** How a machine can become empty, the quickest way first. */
 const emptying = { byDrain: 0, byItself: 1, unlikely: 2 };
 
-type Ranked = { readonly member: Busy; readonly empties: number; readonly draw: ReturnType<typeof drawOf> };
+type Ranked = { readonly member: Serving; readonly empties: number; readonly draw: ReturnType<typeof drawOf> };
 
-function rank(member: Busy): Ranked {
+function rank(member: Serving): Ranked {
   const isPinned = member.node.pods.some(({ isJob, unmovable }) => unmovable && !isJob);
   const otherwise = isPinned ? emptying.unlikely : emptying.byItself;
   return { member, empties: mayBeDrained(member) ? emptying.byDrain : otherwise, draw: drawOf(member) };
@@ -73,17 +75,29 @@ function rank(member: Busy): Ranked {
 const easiestFirst = (a: Ranked, b: Ranked): number =>
   a.empties - b.empties || a.member.node.pods.length - b.member.node.pods.length || byText(b.member.name, a.member.name);
 
+const rankAll = (members: readonly Member[]): Ranked[] =>
+  members.filter((one): one is Serving => one.node !== undefined && !one.observed && !one.isLost).map(rank);
+
+/** Whether the target could sleep in the place of the source: when its Jobs have ended, and its services have moved to the source. */
+function couldSleepInstead({ empties, member: { node, scale } }: Ranked, source: Ranked, plan: Relocation): boolean {
+  const services = node.pods.filter(({ isJob }) => !isJob);
+  if (services.length === 0) return true;
+  const waitsForJobs = empties === emptying.byItself && services.length < node.pods.length && (scale?.consolidate || scale?.drain);
+  return (waitsForJobs || empties === emptying.byDrain) && plan.hasRoom(source.member.node, services);
+}
+
 const isCandidate = (member: Member): boolean => (member.scale?.consolidate ? !member.observed : mayBeDrained(member));
 
 /** Starts a plan that fills the machines that stay awake first, and reserves room for the pods of leaving and lost machines. */
-function startPlan({ fleet, load, selects }: Choosing, candidates: readonly Ranked[], empty: readonly Member[]): Relocation {
+function startPlan({ busy, fleet, load, selects }: Choosing, candidates: readonly Ranked[], empty: readonly Member[]): Relocation {
   const going = [...fleet.members.values()].filter(({ isLost, state }) => isLost || state === "leaving");
   const displaced = going.flatMap(({ node }) => (node ? { ...node, pods: node.pods.filter(({ noSuccessor }) => !noSuccessor) } : []));
-  const sources = candidates.map(({ member }) => member.node);
-  const mayGo = new Set([...sources, ...[...going, ...empty].map(({ node }) => node)]);
+  const chosenFrom = candidates.map(({ member }) => member.node);
+  const mayGo = new Set([...chosenFrom, ...[...going, ...empty].map(({ node }) => node)]);
   const staying = load.nodes.values().filter((node) => takesPods(node) && !mayGo.has(node));
-  const targets = [...staying, ...sources.toReversed()];
-  const plan = createRelocation({ sources: [...displaced, ...sources], targets, nodes: load.nodes, selects });
+  const targets = [...staying, ...chosenFrom.toReversed()];
+  const sources = [...displaced, ...busy.flatMap(({ isLost, node }) => (node && !isLost ? node : []))];
+  const plan = createRelocation({ sources, targets, nodes: load.nodes, selects });
   for (const node of displaced) plan.vacate(node);
   return plan;
 }
@@ -93,29 +107,26 @@ function startPlan({ fleet, load, selects }: Choosing, candidates: readonly Rank
  * the choice stays the same while the pods do.
  */
 export function chooseSurplus(choosing: Choosing): ReadonlyMap<string, Standing> {
-  const { busy, earlier, empty, fleet } = choosing;
+  const { busy, earlier, empty, fleet, keptForNow } = choosing;
   const standings = new Map<string, Standing>();
   if (!busy.some(isCandidate)) return standings;
-  const ranked = busy.filter((one): one is Busy => one.node !== undefined && !one.observed && !one.isLost).map(rank);
-  const byNode = new Map(ranked.map((one) => [one.member.node, one]));
+  const ranked = rankAll(busy);
+  // The services of a kept machine may be the reason why it is kept, as with a disruption budget.
+  const kept = rankAll(keptForNow).map((one) => ({ ...one, empties: emptying.unlikely }));
+  const byNode = new Map([...ranked, ...kept].map((one) => [one.member.node, one]));
   const candidates = ranked.filter(({ member }) => isCandidate(member)).sort(easiestFirst);
 
   const spare = new Map(fleet.pools.values().map(({ members, minimum, name }) => [name, members.filter(isInService).length - minimum]));
   const spareBeside = ({ machine }: Member): number => spare.get(machine.pool) ?? 0;
   const countAsAsleep = (member: Member): unknown => spare.set(member.machine.pool, spareBeside(member) - 1);
   // An empty machine can take pods only if its pool's minimum lets no machine sleep.
-  const plan = startPlan(
-    choosing,
-    candidates,
-    empty.filter((member) => spareBeside(member) > 0),
-  );
+  const fallingAsleep = empty.filter((member) => spareBeside(member) > 0);
+  const plan = startPlan(choosing, candidates, fallingAsleep);
   for (const member of empty) if (!member.observed) countAsAsleep(member);
 
-  /** Whether the target draws more than the source, and could sleep in its place: when its Jobs end, or by the opposite move. */
   const isCostlier = (node: NodeLoad, source: Ranked): boolean => {
     const target = byNode.get(node);
-    if (!target || !drawsMore(target, source) || spareBeside(target.member) <= 0) return false;
-    return target.empties === emptying.byDrain ? plan.hasRoom(source.member.node, node.pods) : node.pods.every(({ isJob }) => isJob);
+    return target !== undefined && drawsMore(target, source) && spareBeside(target.member) > 0 && couldSleepInstead(target, source, plan);
   };
   const standingOf = (source: Ranked): Standing => {
     // With `drain`, the minimum is applied later, so that the idle timer runs while a schedule keeps the machine awake.

@@ -18,6 +18,7 @@ export function choosingAmong(members: readonly ReturnType<typeof busyMember>[],
     load: { pending: [], nodes: new Map(members.map(({ name, node }) => [name, node])) },
     busy: serving.filter(({ node }) => node.pods.length > 0),
     empty: serving.filter(({ node }) => node.pods.length === 0),
+    keptForNow: [],
     earlier,
     selects,
   };

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { surplusTaint } from "#adapters/scheduling/port.ts";
-import { alike, startSite } from "./site.ts";
+import { createScaleRecords } from "#functions/shared/records/scaling.ts";
+import { alike, mixed, startSite } from "./site.ts";
 
 /** Two machines that each run one small service. `gpu-2` becomes the surplus. */
 async function start({ scale = {}, workload = {}, machine = {} } = {}) {
@@ -72,10 +73,29 @@ test("a machine that is more than half used is not drained", async () => {
 test("a disruption budget starts no sleep and notifies nobody, and the other machine is drained instead", async () => {
   const { second, site } = await start();
   second.pods[0].blockedBy = "b";
+  await createScaleRecords(site.runtime.store).learn("gpu-2", () => ({ idleWatts: 500 }));
+  await createScaleRecords(site.runtime.store).learn("gpu-1", () => ({ idleWatts: 200 }));
   await site.pass(65);
   expect(await site.stays("gpu-2")).toMatch("a disruption budget protects default/b-0");
   await site.pass(65);
   expect([site.on(), await site.runsOf("gpu-2"), await site.attention()]).toEqual([["gpu-2"], [], []]);
+});
+
+test("the budget of a storage agent, which ends with the cordon, does not keep a machine awake", async () => {
+  const { second, site } = await start();
+  second.pods.push({ name: "instance-manager", ofMachine: true, blockedBy: "longhorn" });
+  await site.pass(65);
+  expect(await site.runsOf("gpu-2")).toMatchObject([{ function: "sleep" }]);
+});
+
+test("drain moves no service onto a larger machine that is awake only on request", async () => {
+  const site = await startSite({ machines: mixed, scale: { drain: true }, watch: ["scaling", "power"] });
+  site.world.workloads.set("a", { replicas: 1, gpus: 1 });
+  await site.say("wake-requested", { machine: "gpu-4", for: "30m" });
+  await site.pass(25);
+  expect(await site.stays("gpu-1")).toBe("it runs default/a-0. Moving its pods would keep a machine awake that draws more");
+  await site.pass(25);
+  expect(site.on()).toEqual(["gpu-1"]);
 });
 
 test.for([

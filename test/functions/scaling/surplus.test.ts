@@ -63,6 +63,7 @@ test("drain moves no pod onto a machine that draws more and could sleep instead"
   const small = drained("small", 4, [pod()], 200);
   expect(standings([small, drained("large", 8, [job(4)], 500)])).toEqual({ small: "costlier" });
   expect(standings([small, drained("never-measured", 8, [job(4)])])).toEqual({ small: "costlier" });
+  expect(standings([small, drained("mixed", 8, [job(4), pod()], 500)])).toEqual({ small: "costlier" });
   expect(surplus([small, drained("large", 8, [pod(), pod()], 500)])).toEqual(["large"]);
   expect(surplus([small, drained("frugal", 8, [job(4)], 205)])).toEqual(["small"]);
   expect(surplus([small, drained("needed", 8, [pod({ [gpu]: 6 })], 500)])).toEqual(["small"]);

@@ -15,7 +15,7 @@ export interface Relocation {
 }
 
 interface Relocating {
-  /** The Nodes that may be vacated. */
+  /** The Nodes whose pods the plan may be asked about. */
   readonly sources: readonly NodeLoad[];
   /** The Nodes that may take pods, in the order in which they are filled. */
   readonly targets: readonly NodeLoad[];
