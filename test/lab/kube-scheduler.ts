@@ -4,7 +4,7 @@ import { shapeOf } from "#adapters/cluster/kubernetes/scheduling/shape.ts";
 import type { Clock } from "#events";
 import { whyNot } from "#functions/shared/rules/scheduling/fit.ts";
 import { kubeTime, readyOf } from "./kube-node.ts";
-import type { SimNode, SimPod } from "./kube-objects.ts";
+import { type SimNode, type SimPod, tolerates } from "./kube-objects.ts";
 import type { KubeStore } from "./kube-store.ts";
 
 /** Binds each waiting pod to the first Node that admits it and has room, or marks it as unschedulable. Ignores volumes and ResourceClaims. */
@@ -26,7 +26,11 @@ export function schedulePods(store: KubeStore, clock: Clock): void {
       const room = { amounts: free.get(node.metadata.name) ?? {}, devices: [] };
       return whyNot(shape, { ...nodeFacts(node, taintsOf).offer, room }, room, () => false) === undefined;
     };
-    const target = gated ? undefined : nodes.find(fits);
+    const isAvoided = ({ spec: { taints = [] } }: SimNode) =>
+      taints.some((taint) => taint.effect === "PreferNoSchedule" && !tolerates(pod.spec.tolerations, taint));
+    const target = gated
+      ? undefined
+      : (nodes.find((node) => !isAvoided(node) && fits(node)) ?? nodes.find((node) => isAvoided(node) && fits(node)));
     const reason = gated ? "SchedulingGated" : "Unschedulable";
     if (target) {
       take(target.metadata.name, pod);

@@ -1,8 +1,8 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { type Clock, minuteMs, timeoutOn } from "#events";
 import type { Member } from "../../shared/fleet/fleet.ts";
-import { unneededMs } from "../planner/down.ts";
 import { type ScaleRecords, withKeptAwake } from "../../shared/records/scaling.ts";
+import { unneededMs } from "../planner/down.ts";
 
 /** The scaler waits for the answer, and plans no wake meanwhile. */
 const timeoutMs = 5000;

@@ -121,7 +121,9 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number, a
     const idle = [...verdicts].flatMap(([machine, verdict]) => ("inMs" in verdict ? { machine, ...verdict } : []));
     const due = idle.filter(({ inMs, machine }) => inMs === 0 && !fleet.members.get(machine)?.observed);
     const sleeps = due.slice(0, sleepsLeft(fleet));
-    const isKept = await Promise.all(sleeps.map(({ machine }) => keepIfProtected(fleet.members.get(machine), ports.cluster, records, clock)));
+    const isKept = await Promise.all(
+      sleeps.map(({ machine }) => keepIfProtected(fleet.members.get(machine), ports.cluster, records, clock)),
+    );
     for (const { drain, machine, why } of sleeps.filter((_, at) => !isKept[at])) await publish.sleep(machine, why, drain);
     for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "an earlier sleep did not finish");
 
