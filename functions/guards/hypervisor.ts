@@ -71,10 +71,8 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
         code: needlessCode,
       };
     const start = isOff ? undefined : (await ports.history.life(machine))?.streaks?.proven;
-    const doubts = [
-      start && `It was started at ${new Date(start.at).toISOString()}, and has not come back`,
-      found.doubt && `Check it first: ${found.doubt}`,
-    ].filter((doubt) => doubt !== undefined);
+    const doubt = found.doubt ?? (start && `it was started again (noticed at ${new Date(start.at).toISOString()})`);
+    const doubts = doubt === undefined ? [] : [`Check it first: ${doubt}`];
     const guests = [...seen.machines.map(({ name }) => name), ...seen.others];
     const [peers, questions] = await Promise.all([silentPeers(machine, signal), otherQuestions(intent)]);
     const sentences = [

@@ -124,7 +124,7 @@ test.for([true, false])("if a reset does not bring the host back, Lightsout wait
     if (isApproved) await approve(rig);
     await rig.clock.sleep(1.5 * minutes);
     expect(await recoveriesOf(rig)).toMatchObject([{ status: "waiting", reason: expect.stringContaining("for it to boot") }]);
-    expect([(await requestFor(rig)).reason, rig.sent()]).toEqual([expect.stringContaining("has not come back"), []]);
+    expect([(await requestFor(rig)).reason, rig.sent()]).toEqual([expect.stringContaining("it was started"), []]);
     await approve(rig);
     await allServe(rig);
     expect(rig.sent()).toEqual(cycle);
@@ -143,7 +143,6 @@ test.for([1, 2, 3])("a BMC that misses one call in ten does not restart the grac
 
 test.for([
   ["boots", undefined],
-  ["stays in its firmware setup", /working on it/],
   ["stays off", /It is off/],
 ] as const)("an approval from before a repair does not switch a host that then %s", ([how, question]) =>
   withHost({ ...loneHost(), hasResetTime: false, bootMs: 4 * minutes }, async (rig) => {
@@ -157,7 +156,6 @@ test.for([
     await rig.clock.sleep(40 * minutes);
     if (how === "stays off") rig.host.host.whenMainsReturn = "off";
     setCord(true);
-    if (how === "stays in its firmware setup") rig.host.hang();
     if (question) expect((await requestFor(rig)).reason).toMatch(question);
     else expect(await endOfRecovery(rig)).toMatch(/responds again/);
     expect(rig.sent()).toEqual([]);
@@ -173,4 +171,17 @@ test("a host that somebody power-cycles at its plug is not cut during that boot"
     rig.host.outlets[0].press("on");
     await approve(rig);
     expect([await endOfRecovery(rig), rig.sent()]).toEqual([expect.stringMatching(/Verified guests: cp-01, w-01$/), []]);
+  }));
+
+test("after a short repair, a host in its firmware setup is not cut on the earlier approval", () =>
+  withHost(loneHost(), async (rig) => {
+    const { setSupply } = wireUp(rig.host);
+    rig.host.hang();
+    await requestFor(rig);
+    setSupply(false);
+    await approve(rig);
+    await rig.clock.sleep(12 * minutes);
+    setSupply(true);
+    rig.host.hang();
+    expect([(await requestFor(rig)).reason, rig.sent()]).toEqual([expect.stringContaining("somebody may be working on it"), []]);
   }));

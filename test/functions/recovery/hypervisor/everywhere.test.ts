@@ -85,7 +85,7 @@ test.for([
   const check = ({ journal, status, world: { world } }) => {
     const box = world.machine("pve1");
     expect([status, box.writes.map(({ verb }) => verb).join(), world.violations()]).toEqual(["ok", expected, []]);
-    if (how === "hangs again") expect(journal.findLast(({ is }) => is === "asked").ask).toContain("has not come back");
+    if (how === "hangs again") expect(journal.findLast(({ is }) => is === "asked").ask).toContain("it was started");
   };
   const at = notTheSameLookAgain(1, /ledger|after .*append (waiting|decided|intent|outcome)/);
   const ports = (scene, clock) => {
