@@ -1,9 +1,10 @@
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clockErrorMs, type Shown } from "./attention.ts";
+import { noTaintIsLeft, watchConsolidation } from "./consolidation-invariants.ts";
 import { type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
 import { createOffers } from "./offers.ts";
-import { airingDays, type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
+import { airingDays, type Capacity, fitsOn, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
 import { ago } from "./story.ts";
 import { givenUpEarly } from "./wrong-guesses.ts";
 
@@ -23,6 +24,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   /** The minutes in which the cluster's API did not answer. */
   const blindAt: number[] = [];
   const offers = createOffers(world, now);
+  const consolidation = watchConsolidation(capacity, { observed, world });
   const minimum = () => Math.min(minimumAt(capacity, now() - clockErrorMs), minimumAt(capacity, now() + clockErrorMs));
   const causesOf = ({ run }: Sent): readonly string[] =>
     runs
@@ -53,9 +55,21 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       return gpus > needs && has - gpus * Math.min(pending, Math.floor(has / gpus)) < needs;
     });
 
+  /** How many pods may move to this machine from the machines that the cause needs. */
+  const movableFor = (cause: string, machine: string): number => {
+    if (!capacity.consolidate && !capacity.drain) return 0;
+    const movable = [...pool.workloads].filter(([, spec]) => !spec.unmovable && fitsOn(spec, world.machine(machine)));
+    const hosts = movable.flatMap(([name]) => world.workloads.running(name));
+    return hosts.filter((host) => fitsOn(pool.workloads.get(cause) ?? {}, world.machine(host))).length;
+  };
+
   const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
     const { gpus = 1, neverSchedules, refusedOn } = pool.workloads.get(cause) ?? {};
-    if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
+    if (!fitsOn(pool.workloads.get(cause) ?? {}, world.machine(sent.machine))) {
+      const booting = otherWakes(sent, cause).filter(({ at, machine }) => now() - at < world.machine(machine).host.bootMs);
+      const forMoves = booting.filter(({ run }) => runs.get(run)?.planned?.includes("to make room"));
+      return forMoves.length < movableFor(cause, sent.machine) ? undefined : `the pods of ${cause} do not fit`;
+    }
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
       if (observed.except("wake-undone", wasTakenBack(one) || wasRepairedAfter(one))) return false;
@@ -200,6 +214,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   };
   /** Checked every few minutes, against what Lightsout shows. */
   const periodic = {
+    ...consolidation.recorded,
+    [noTaintIsLeft]: lasting(15 * minuteMs, consolidation.leftTaint),
     "a workload that one kind of machine did not help gets the next": lasting(10 * minuteMs, (shown) =>
       givenUpEarly(shown, { observed, world }),
     ),
@@ -229,6 +245,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     look(isCalm: boolean): void {
       pool.look();
       offers.look();
+      consolidation.look();
       if (!isCalm) calmSince = now();
       if (!world.api.reachable) blindAt.push(now());
       for (const { bmc, did, name } of world.machines()) {

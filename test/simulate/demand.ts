@@ -12,7 +12,7 @@ const nameOf = ({ at }: Happening) => `job-${at}`;
 const described = (happening: Happening) => `${nameOf(happening)} (${sizeOf(happening).replicas} pods with ${sizeOf(happening).gpus} GPUs)`;
 
 /** Runs the workload of a happening for so many seconds. */
-function deploy({ later, observed }: Scene, happening: Happening, seconds: number, more: Partial<FakeWorkload> = {}): void {
+export function deploy({ later, observed }: Scene, happening: Happening, seconds: number, more: Partial<FakeWorkload> = {}): void {
   const workload = { ...sizeOf(happening), nodeSelector: gpuLabel, ...more };
   observed.pool.deploy(nameOf(happening), workload);
   later(seconds, () => observed.pool.deploy(nameOf(happening), { ...workload, replicas: 0 }));

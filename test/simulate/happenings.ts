@@ -3,6 +3,7 @@ import { byMonitoring } from "./alerts.ts";
 import { onBadDays } from "./bad-days.ts";
 import { whenRefused } from "./budgets.ts";
 import { cancellations } from "./cancellations.ts";
+import { inConsolidation } from "./consolidation.ts";
 import { onDemand } from "./demand.ts";
 import { forEvictions } from "./evictions.ts";
 import { forFastPaths } from "./fast-paths.ts";
@@ -96,6 +97,7 @@ const kinds = {
   ...withStarts,
   ...withDarkBmcs,
   ...onHypervisors,
+  ...inConsolidation,
 };
 export type What = keyof typeof kinds;
 

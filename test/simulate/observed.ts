@@ -68,6 +68,10 @@ export interface SeenRun {
   reason?: string | undefined;
   /** The reason of a wake or a sleep that Lightsout has decided itself. */
   readonly planned: string | undefined;
+  /** The pending pod for which it makes room. */
+  readonly movesFor: string | undefined;
+  /** The cause that an operator has told it to try again. */
+  readonly retries: string | undefined;
   /** Until when it requests machines of a pool. */
   readonly requestsUntil: number;
   /** The questions that people have approved. */
@@ -273,6 +277,8 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           failed: false,
           ok: false,
           planned: data.planned && data.reason,
+          movesFor: name === "make-room" ? fact.event.data.pod : undefined,
+          retries: name === "scale-up" ? fact.event.data.cause : undefined,
           requestsUntil: name === "scale-up" && data.for ? now() + milliseconds(data.for) : Number.NEGATIVE_INFINITY,
           yes: [...yes],
           wrote: new Set(),

@@ -1,10 +1,12 @@
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
+import type { FakeWorkload } from "#functions/testing/workloads.ts";
 import type { Repairs } from "./sickness.ts";
 
 /** How the pool `gpu` of a site scales. */
 export interface Capacity {
   readonly min: number;
   readonly drain?: boolean;
+  readonly consolidate?: boolean;
   readonly node?: "keep";
   /** A UPS feeds the site. It shuts down the pool `gpu` after 2 minutes on battery, and the other workers after 10. */
   readonly ups?: boolean;
@@ -23,6 +25,10 @@ export const gpuMachines = [
 export const gpuLabel = { accelerator: "gpu" };
 
 export const poolIn = (world: FakeWorld): readonly FakeMachine[] => world.machines().filter(({ facts }) => facts.pool === "gpu");
+
+/** Whether a pod of the workload fits on the machine when that is empty. */
+export const fitsOn = ({ gpus = 1, nodeSelector }: Partial<FakeWorkload>, { facts, name }: FakeMachine): boolean =>
+  gpus <= facts.gpus && (nodeSelector?.["kubernetes.io/hostname"] ?? name) === name;
 
 export const takesPods = ({ isReady, node }: FakeMachine): boolean => isReady() && node.exists && !node.unschedulable;
 
@@ -48,7 +54,11 @@ export const plainPoolsYaml = ({ control, general }: Repairs): string =>
   `pools: { control: { ${repairYaml(control)} }, general: { ${repairYaml(general)} } }\n`;
 
 /** What the pool adds to lightsout.yaml, apart from its machines. */
-export const poolYaml = ({ drain = false, min, node, ups: hasUps }: Capacity, others: number, repair?: Repairs): string => `
+export const poolYaml = (
+  { consolidate = false, drain = false, min, node, ups: hasUps }: Capacity,
+  others: number,
+  repair?: Repairs,
+): string => `
 timezone: UTC
 watts: { limit: ${limitOf(others)} }
 defaults: { watts: 420 }
@@ -58,7 +68,7 @@ pools:
   general: { ${repairYaml(repair?.general)} }
   gpu:
     ${repairYaml(repair?.gpu)}
-    scale: { min: ${min}, drain: ${drain}, node: ${node ?? "delete"}, airing: ${airingDays}d, schedule: [{ at: "0 8 * * *", for: 4h, min: 2 }] }
+    scale: { min: ${min}, consolidate: ${consolidate}, drain: ${drain}, node: ${node ?? "delete"}, airing: ${airingDays}d, schedule: [{ at: "0 8 * * *", for: 4h, min: 2 }] }
 `;
 
 /** Gives the machines of the pool their boot times, their draw and their label. */

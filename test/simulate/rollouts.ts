@@ -5,8 +5,8 @@ import { answer } from "./people.ts";
 import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";
 
-/** Orders a rollout for the pool `general`, and approves it when it asks. */
-function order(scene: Scene, type: string, data: object): void {
+/** Orders a rollout, by default for the pool `general`, and approves it when it asks. */
+export function orderRollout(scene: Scene, type: string, data: object): void {
   scene.send(type, { pool: "general", ...data });
   const agree = async () => {
     for (const run of await scene.unfinished()) if (run.status === "asking" && run.event.type === type) await answer(scene, run, true);
@@ -21,7 +21,7 @@ const patchOf = ({ at, nth }: Happening) => `${nth % 2 ? "files" : "sysctl"}: ${
 export const sideBySide = {
   "upgrades side by side": {
     weight: 1,
-    happen: (scene) => order(scene, rolloutRequested.type, { version: "v1.14.0" }),
+    happen: (scene) => orderRollout(scene, rolloutRequested.type, { version: "v1.14.0" }),
     tell: () => "lightsout upgrade --pool general --to v1.14.0, and a yes",
   },
   "a configuration is rolled out": {
@@ -29,7 +29,7 @@ export const sideBySide = {
     happen(scene, happening) {
       const { configs, machines } = scene.world;
       for (const { facts, name } of machines()) if (facts.pool === "general") configs.patches.set(name, [patchOf(happening)]);
-      order(scene, configRolloutRequested.type, { reboot: happening.nth % 3 === 0 });
+      orderRollout(scene, configRolloutRequested.type, { reboot: happening.nth % 3 === 0 });
     },
     tell: (happening) =>
       `a patch has ${patchOf(happening)}: lightsout config apply --pool general${happening.nth % 3 === 0 ? " --reboot" : ""}, and a yes`,

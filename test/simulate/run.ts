@@ -13,7 +13,7 @@ import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /** Seeds from here on have every kind of happening. */
-const newestSeeds = 10_000_000;
+const newestSeeds = 11_000_000;
 
 function positive(text: string): number {
   if (Number(text) > 0 && Number.isFinite(Number(text))) return Number(text);

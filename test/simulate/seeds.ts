@@ -1,5 +1,6 @@
 import { withAdvicePhase } from "./advice-seeds.ts";
 import { withAlerts } from "./alerts.ts";
+import { withConsolidation } from "./consolidation.ts";
 import { withEvictions } from "./evictions.ts";
 import { withFastPaths } from "./fast-paths.ts";
 import { withFirmwareAndRemovals } from "./firmware-seeds.ts";
@@ -55,6 +56,7 @@ const additions: readonly ((history: History) => History)[] = [
   withEvictions,
   withSlowBmcs,
   withAdvicePhase,
+  withConsolidation,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

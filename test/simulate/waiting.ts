@@ -3,7 +3,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Happening } from "./happenings.ts";
 import type { Site } from "./invariants.ts";
 import type { SeenRun } from "./observed.ts";
-import { limitIn, poolIn, takesPods } from "./pool.ts";
+import { fitsOn, limitIn, poolIn, takesPods } from "./pool.ts";
 import { ago } from "./story.ts";
 
 const minuteMs = 60_000;
@@ -106,9 +106,9 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     const before = excusedAt;
     excusedAt = new Map();
     if (!ask) return undefined;
-    for (const [workload, { gpus = 0, replicas }] of pool.workloads) {
-      const pod = replicas === 0 ? undefined : world.workloads.pending(workload).at(-1);
-      const sleepers = pod === undefined ? [] : poolIn(world).filter(({ facts, name }) => facts.gpus >= gpus && pool.sleeps(name));
+    for (const [workload, spec] of pool.workloads) {
+      const pod = spec.replicas === 0 ? undefined : world.workloads.pending(workload).at(-1);
+      const sleepers = pod === undefined ? [] : poolIn(world).filter((box) => fitsOn(spec, box) && pool.sleeps(box.name));
       if (pod === undefined || sleepers.length === 0) continue;
       const said = await ask(pod);
       const wrong = said && untrue(workload, sleepers, said);
