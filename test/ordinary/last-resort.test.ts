@@ -167,13 +167,14 @@ test("in a mass failure, a confirmation frees nothing until the recovery is requ
 test.for(["is terminating", "was deleted"])("the advice about a second writer works without a BMC, if the old pod %s", (state) =>
   play(methods.none, async ({ box, clock, problems, setSupply, type, world }) => {
     const pod = { name: "app-a", owner: "Deployment/app", hasClaims: true, volumes: ["share"] };
-    Object.assign(box, { pods: [pod], volumes: [] });
+    Object.assign(box, { pods: [pod], volumes: ["share"] });
     setSupply(false);
     await clock.sleep(6 * minutes);
+    world.machine("w-02").volumes = box.volumes.splice(0);
     box.pods = state === "was deleted" ? [] : [{ ...pod, evicted: true }];
     world.machine("w-02").pods.push({ ...pod, name: "app-b", since: new Date(clock.now()).toISOString() });
     await clock.sleep(4 * minutes);
-    const findAlarm = async () => (await problems()).find(({ kind }) => kind === "second-writer");
+    const findAlarm = async () => (await problems()).find(({ id }) => id.startsWith("second-writer"));
     expect((await findAlarm()).commands).toEqual(["lightsout why w-01", attest]);
     await type(attest);
     await clock.sleep(2 * minutes);
