@@ -90,7 +90,7 @@ export async function takeEffect(
     const { machine, reason, until } = data;
     // Only a person can have looked at the machine.
     const incident = about.isAuto || about.emitted ? undefined : await incidents.of(machine);
-    const answers = incident?.state === "open" && { incident: incident.id, ...momentOf(clock) };
+    const answers = incident?.state === "open" && { incident: incident.id, run: "", ...momentOf(clock) };
     await settings.setAttestation(machine, { by: about.by, reason, since, until, ...(answers && { answers }) });
   } else if (is(attestationEnded, data)) await settings.setAttestation(data.machine, undefined);
   else if (is(problemAccepted, data)) await acceptFaults(runtime.store, data, { by: about.by, since });

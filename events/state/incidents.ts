@@ -61,8 +61,8 @@ export interface Incident {
 /** The incident during which a person has attested, and when. */
 export interface FenceAnswer extends Dated {
   readonly incident: string;
-  /** Only 0.8.0 wrote this: the answer counts while the incident has this `fenceRequest`. */
-  readonly run?: string;
+  /** Empty, except in an answer from 0.8.0, which counts only while the incident has this `fenceRequest`. */
+  readonly run: string;
   /** The fence is over, and the operator was told that the machine may be plugged in. */
   readonly isUsed?: true;
 }
@@ -72,7 +72,7 @@ const confirmsForMs = 10 * minuteMs;
 
 /** Whether an answer allows the fence of this incident now. */
 export function confirmsFence(answer: FenceAnswer, incident: Incident | undefined, now: Dated): boolean {
-  const isOver = answer.isUsed || (answer.run !== undefined && answer.run !== incident?.fenceRequest);
+  const isOver = answer.isUsed || (answer.run !== "" && answer.run !== incident?.fenceRequest);
   return incident?.state === "open" && incident.id === answer.incident && !isOver && Math.abs(elapsedBetween(answer, now)) < confirmsForMs;
 }
 

@@ -35,7 +35,7 @@ export function attestCommand(program: Command, shell: Shell): void {
         const answer = await shell.client.post<Accepted & { until: string; counts: boolean }>(path, body);
         shell.show(answer, () => [
           answer.counts
-            ? `${machine} is treated as off until ${answer.until}. Keep it powered off while its volumes move. If Lightsout asked for this confirmation, it tells you when you may plug the machine in`
+            ? `${machine} is treated as off until ${answer.until}. Keep it powered off while its volumes move. If it is being recovered, Lightsout tells you when you may plug the machine in`
             : paint("red", `Your confirmation has no effect: ${machine} shows signs of life. Check it with: lightsout why ${machine}`),
         ]);
         return answer.counts ? "ok" : "failed";
