@@ -25,7 +25,7 @@ import { inAnyBoot } from "../shared/steps/takes-pods.ts";
 export default defineRunbook(
   {
     id: "control-plane-lost",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: finishingRestart.after,
       async finish(run) {

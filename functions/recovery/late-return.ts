@@ -19,7 +19,7 @@ import { finishLateWake } from "../shared/steps/waking.ts";
 export default defineRunbook(
   {
     id: "late-return",
-    revision: 4,
+    revision: 5,
     ifInterrupted: beginningAnew,
     on: nodeReturnedLate,
     acts: ["settle-node"],

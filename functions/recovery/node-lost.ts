@@ -10,6 +10,7 @@ import { checkRecovered, type FinishChecks, uncordonWhenBack } from "../shared/s
 import { stayOff } from "../shared/steps/power.ts";
 import { type Before, noteBefore, returnToService, uncordon, verifyReturn } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
+import type { FailIf } from "../shared/steps/steps.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { whyTalosIsUnchecked } from "../shared/steps/talos-health.ts";
@@ -93,6 +94,11 @@ interface SavedEvidence {
   readonly daemonSets: Agents;
 }
 
+interface Fence extends Fenced {
+  /** Fails the run if the kubelet still reports from the old boot, which means that the BMC's Off was false. */
+  readonly ifStillRuns: FailIf;
+}
+
 /** Lightsout powered a sleeping machine off to save energy, so its silence is no failure. */
 async function refuseIfAsleep(machine: string, step: Step, ports: Ports): Promise<void> {
   if (await noteSleep(machine, step, ports))
@@ -126,15 +132,16 @@ async function forceOffAndFreePods(
   evidence: SavedEvidence,
   step: Step,
   ports: Ports,
-): Promise<Fenced> {
+): Promise<Fence> {
   const { machine, openedAt } = report;
-  const ifStillRuns = falseProof(machine, evidence.before.bootId, step, ports);
+  const { afterTaint, whileTainted } = falseProof(machine, evidence.before.bootId, step, ports);
   const mayPowerOn = (): Promise<boolean> => askIfFoundOff(machine, openedAt, evidence.readings, step, ports);
-  return await fenceLost(machine, loss, ifStillRuns, step, ports, mayPowerOn);
+  const fenced = await fenceLost(machine, loss, whileTainted, step, ports, mayPowerOn);
+  return { ...fenced, ifStillRuns: fenced.wasTainted ? afterTaint : whileTainted };
 }
 
 /** Powers the machine on once it has been off for long enough, unless somebody else has powered it on meanwhile. */
-async function powerOnAfterFence(machine: string, fence: Fenced, step: Step, ports: Ports): Promise<void> {
+async function powerOnAfterFence(machine: string, fence: Fence, step: Step, ports: Ports): Promise<void> {
   // A network boot that an earlier run has set up would reinstall the machine.
   await clearNextStart(machine, step, ports);
   if (fence.outcome === "started-by-others") return;
@@ -147,9 +154,9 @@ async function powerOnAfterFence(machine: string, fence: Fenced, step: Step, por
  * the machine does not return, the run fails and operators are notified: there is no second power cycle. Returns the site's checks that can
  * only run after the uncordon.
  */
-async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fenced, step: Step, ports: Ports): Promise<FinishChecks> {
+async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fence, step: Step, ports: Ports): Promise<FinishChecks> {
   const { before, daemonSets } = evidence;
-  await verifyReturn(machine, before, step, ports, falseProof(machine, before.bootId, step, ports, fence));
+  await verifyReturn(machine, before, step, ports, fence.ifStillRuns);
   const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
   await uncordon(machine, step, ports);
   return finishChecks;
@@ -162,7 +169,7 @@ const results: Readonly<Record<Fenced["outcome"], string>> = {
 };
 
 /** Writes a Kubernetes Event for the Node, runs the last checks, and sets the run's result. */
-async function reportRecovery(machine: string, fence: Fenced, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
+async function reportRecovery(machine: string, fence: Fence, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
   const wasStartedByOthers = fence.outcome === "started-by-others";
   const message = `${wasStartedByOthers ? "verified" : "brought back and verified"} by run ${step.self.run}`;
   const unchecked = await step.run("report", async (signal) => {

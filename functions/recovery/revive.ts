@@ -25,7 +25,7 @@ import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilen
 export default defineRunbook(
   {
     id: "revive",
-    revision: 6,
+    revision: 7,
     ifInterrupted: {
       after: ["mains-off"],
       async finish(run) {

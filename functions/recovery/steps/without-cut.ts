@@ -37,7 +37,7 @@ export async function recoverWithoutCut(
     loss = await verifyLossAgain(machine, ++round, step, ports);
   }
   while (loss.is === "unplugged") {
-    const ifStillRuns = falseProof(machine, expected.before.bootId, step, ports, { isManual: true, wasTainted: true });
+    const ifStillRuns = falseProof(machine, expected.before.bootId, step, ports, true).afterTaint;
     if (loss.isFenced || (await freePodsOfUnplugged(machine, loss, round, ifStillRuns, step, ports))) {
       await untilPluggedIn(machine, loss, ifStillRuns, step, ports);
       await verifyReturn(machine, expected.before, step, ports, ifStillRuns);
