@@ -103,14 +103,18 @@ test("where trust is observe, no command is offered that would do nothing", asyn
   expect(await site.entries()).toMatchObject([{ hands: expect.stringContaining("observe mode"), commands: ["lightsout why a"] }]);
 });
 
-test("entries stay while the cluster does not answer", async () => {
+test("entries stay while the cluster does not answer, and meanwhile advise restoring its API", async () => {
   const site = await startSite({ machines });
   site.box("a").sickness.begin("hung-runtime");
   await site.pass(8);
   const before = await site.entries();
   site.world.api.reachable = false;
   await site.pass(10);
-  expect([before.length, await site.entries()]).toEqual([1, before]);
+  const [{ id, severity, since, what, why }] = before;
+  expect(await site.entries()).toMatchObject([{ id, severity, since, what, why, hands: expect.stringContaining("Kubernetes API") }]);
+  site.world.api.reachable = true;
+  await site.pass(5);
+  expect(await site.entries()).toEqual(before);
 });
 
 test("a recovery that fails says why, and its machine has one entry with that cause", async () => {
