@@ -39,8 +39,8 @@ const kinds: Readonly<Record<StartSign, SignKind>> = {
 type Streak = Dated & { readonly sign: StartSign; readonly count: number };
 type Streaks = Readonly<Partial<Record<SignKind, Streak>>>;
 
-/** What a reader has found out about the last silence of the BMC: it was short and `harmless`, or it hid a `start`. */
-export type GapFinding = "harmless" | "start";
+/** What is known of the last silence of the BMC: it was short and `harmless`, or it hid a `start`. `no-start` is ignored. */
+export type GapFinding = "harmless" | "start" | "no-start";
 
 /** What a machine has done since it was lost. */
 export interface Life {
