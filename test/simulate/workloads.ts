@@ -22,7 +22,9 @@ export function createWorkloadJudge({ observed, world }: Site) {
   let isWatching = false;
 
   const noteLosses = (before: ReadonlyMap<string, readonly Replica[]>): void => {
-    const failed = observed.failures.filter(({ at }) => observed.now() - at <= minuteMs).map(({ machine }) => world.machine(machine));
+    const recent = new Set(observed.failures.filter(({ at }) => observed.now() - at <= minuteMs).map(({ machine }) => machine));
+    // The failures include those of Proxmox hosts, which the world may not know.
+    const failed = world.machines().filter(({ name }) => recent.has(name));
     // A drain may have evicted the pod just before the failure.
     for (const { facts, name } of failed.filter((box) => !box.node.unschedulable || box.did.drain === 0))
       for (const [workload, pods] of before) if (pods.some((pod) => runs(pod) && pod.node === facts.node)) lostWith.set(workload, name);
