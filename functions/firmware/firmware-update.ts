@@ -19,7 +19,7 @@ import { keepingSettings } from "./steps/side-effects.ts";
 export default defineRunbook(
   {
     id: "firmware-update",
-    revision: 4,
+    revision: 5,
     ifInterrupted: { after: ["flash", "set-bios", ...takingDown] },
     on: firmwareUpdateRequested,
     acts: ["cordon", "boot-once", "flash", "set-bios", "reset-controller", "os-shutdown", "power-off", "mains-on", "power-on", "os-reboot"],

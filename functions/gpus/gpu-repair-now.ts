@@ -9,7 +9,7 @@ import gpuRepair from "./gpu-repair.ts";
 export default defineRunbook(
   {
     id: "gpu-repair-now",
-    revision: 6,
+    revision: 7,
     ifInterrupted: restartRunAfterBoot,
     on: gpuRepairRequested,
     acts: gpuRepair.acts,

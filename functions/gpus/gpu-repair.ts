@@ -33,7 +33,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineRunbook(
   {
     id: "gpu-repair",
-    revision: 6,
+    revision: 7,
     ifInterrupted: restartRunAfterBoot,
     on: gpuRepairDue,
     acts: ["cordon", "settle-node", "os-reboot", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],

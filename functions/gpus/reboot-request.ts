@@ -24,7 +24,7 @@ import { notedOn } from "./steps/gpu-repair.ts";
 export default defineRunbook(
   {
     id: "reboot-request",
-    revision: 6,
+    revision: 7,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

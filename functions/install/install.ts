@@ -19,7 +19,7 @@ import { refuseSleeper, requireUnused, type UnusedMachine, untilOthersAnswer } f
 export default defineRunbook(
   {
     id: "install",
-    revision: 6,
+    revision: 7,
     ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     acts: ["boot-once", "power-on", "configure", "approve-serving"],

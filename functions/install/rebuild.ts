@@ -18,7 +18,7 @@ import { agreeToWipe } from "./steps/wipe-question.ts";
 export default defineRunbook(
   {
     id: "rebuild",
-    revision: 6,
+    revision: 7,
     ifInterrupted: { after: ["etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure"] },
     on: rebuildRequested,
     acts: ["cordon", "etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure", "approve-serving"],

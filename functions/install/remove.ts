@@ -12,7 +12,7 @@ import { fenceDead, shutDownRunning } from "./steps/removal/take-down.ts";
 export default defineRunbook(
   {
     id: "remove",
-    revision: 4,
+    revision: 5,
     // An interrupted run cannot restart after a reset, because nothing shows whether a machine that is off was wiped. For every other step,
     // a restarted run can tell that it is done.
     ifInterrupted: { after: ["os-reset"] },

@@ -32,7 +32,7 @@ import { contradictedLink, noteOnlineHosts } from "./steps/drill/host-link.ts";
 export default defineRunbook(
   {
     id: "drill",
-    revision: 6,
+    revision: 7,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

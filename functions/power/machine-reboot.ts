@@ -22,7 +22,7 @@ import { rebootThroughFirmware } from "../shared/steps/talos-role.ts";
 export default defineRunbook(
   {
     id: "machine-reboot",
-    revision: 4,
+    revision: 5,
     ifInterrupted: finishingRestart,
     on: machineRebootRequested,
     acts: ["cordon", "boot-once", "os-reboot"],

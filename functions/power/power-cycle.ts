@@ -28,7 +28,7 @@ import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 export default defineRunbook(
   {
     id: "power-cycle",
-    revision: 6,
+    revision: 7,
     ifInterrupted: finishingRestart,
     on: powerCycle,
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],

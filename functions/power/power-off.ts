@@ -18,7 +18,7 @@ import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 export default defineRunbook(
   {
     id: "power-off",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: powerOffRequested,
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on"],

@@ -18,7 +18,7 @@ import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 export default defineRunbook(
   {
     id: "power-on",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: powerOnRequested,
     acts: ["power-on", "mains-on", "boot-once"],

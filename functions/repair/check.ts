@@ -18,7 +18,7 @@ import { findUnverifiedChange, requireSettingsApplied } from "../shared/steps/un
 export default defineRunbook(
   {
     id: "check",
-    revision: 5,
+    revision: 6,
     on: checkRequested,
     acts: ["cordon"],
     aim: "on",

@@ -11,7 +11,7 @@ import repair from "./repair.ts";
 export default defineRunbook(
   {
     id: "repair-now",
-    revision: 5,
+    revision: 6,
     ifInterrupted: restartRunAfterBoot,
     on: repairRequested,
     acts: repair.acts,

@@ -25,7 +25,7 @@ import { tryLevel } from "./steps/repair-levels.ts";
 export default defineRunbook(
   {
     id: "repair",
-    revision: 5,
+    revision: 6,
     ifInterrupted: restartRunAfterBoot,
     on: repairDue,
     acts: [

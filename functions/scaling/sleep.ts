@@ -22,7 +22,7 @@ const isAsleep = async (machine: string, { capacity }: Ports): Promise<boolean> 
 export default defineRunbook(
   {
     id: "sleep",
-    revision: 6,
+    revision: 7,
     ifInterrupted: {
       after: ["cordon", "os-shutdown", "power-off", "mains-off"],
       async finish(run) {

@@ -14,7 +14,7 @@ import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from 
 export default defineRunbook(
   {
     id: "wake",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: wakeRequested,
     acts: ["power-on", "mains-on", "boot-once", "approve-serving"],

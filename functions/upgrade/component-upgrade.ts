@@ -12,7 +12,7 @@ import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from ".
 export default defineRunbook(
   {
     id: "component-upgrade",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
     acts: ["apply-config", "boot-once", "power-on", "mains-on"],

@@ -25,7 +25,7 @@ import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts
 export default defineRunbook(
   {
     id: "config-apply",
-    revision: 6,
+    revision: 7,
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
     acts: ["cordon", "apply-config", "boot-once", "os-reboot", "force-off", "power-on", "mains-on"],

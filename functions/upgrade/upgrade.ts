@@ -23,7 +23,7 @@ import { type UpgradePlan, wakeAndPlan } from "./steps/upgrade-plan.ts";
 export default defineRunbook(
   {
     id: "upgrade",
-    revision: 6,
+    revision: 7,
     // If Lightsout is upgraded after one of these actions, the run only verifies the machine. It never installs a second time.
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,

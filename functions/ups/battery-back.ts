@@ -16,7 +16,7 @@ import { switchOn } from "../shared/steps/switch-on.ts";
 export default defineRunbook(
   {
     id: "battery-back",
-    revision: 5,
+    revision: 6,
     ifInterrupted: beginningAnew,
     on: batteryBackRequested,
     acts: ["power-on", "mains-on", "boot-once"],

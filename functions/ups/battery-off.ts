@@ -22,7 +22,7 @@ import { shutdownOs } from "../shared/steps/talos.ts";
 export default defineRunbook(
   {
     id: "battery-off",
-    revision: 6,
+    revision: 7,
     ifInterrupted: beginningAnew,
     on: batteryOffRequested,
     acts: ["os-shutdown", "power-off", "force-off", "mains-off"],
