@@ -106,7 +106,8 @@ export function hypervisorGuard(ports: Ports, clock: Clock, otherQuestions: (int
       if (!isHost(intent)) return await judgeUndeclared(intent);
       if (!isPowerAct(verb)) return refuse("it is a hypervisor, so Lightsout only switches its power");
       if (!beginsRecovery(intent) && !stopsGuests(intent)) return allow("this action stops no guest");
-      if (observed.code === "restarted") return { ...ask("It responds again, so only its VMs would be started"), about: [startsVms] };
+      if (beginsRecovery(intent) && observed.code === "restarted")
+        return { ...ask("It responds again, so only its VMs would be started"), about: [startsVms] };
       const seen = isPreflight(intent) ? undefined : await readGuests(machine, ports, timeoutOn(clock, readMs));
       const own = whyOwnHost(inventory.machine(machine), seen?.machines ?? (await lastGuests(machine, ports)));
       if (own !== undefined) return refuse(`${own}, so Lightsout could not power it on again. Switch it manually`);
