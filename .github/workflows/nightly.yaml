@@ -47,6 +47,21 @@ jobs:
       - name: Test
         run: ${{ matrix.command }}
 
+  hall:
+    name: a month in a GPU hall
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      # The benchmark draws a fresh seed and prints it first. To repeat a run, add --seed with that number.
+      - name: Test
+        run: npm run bench -- hall --days 30
+
   volumes:
     name: volumes in the rack
     runs-on: ubuntu-24.04

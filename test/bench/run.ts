@@ -2,6 +2,7 @@ import { cli } from "./cli.ts";
 import { dashboard } from "./dashboard.ts";
 import { evict } from "./evict.ts";
 import { fleet } from "./fleet.ts";
+import { hall } from "./hall/bench.ts";
 import { latency } from "./latency.ts";
 import { load } from "./load.ts";
 import { memory } from "./memory.ts";
@@ -27,6 +28,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   dashboard,
   evict,
   fleet,
+  hall,
   latency,
   load,
   memory,
