@@ -29,7 +29,9 @@ export const scale = section({
     .describe(
       "Steer new pods away from machines whose pods fit elsewhere, and after an hour move services off those that are at most half used. Jobs never move. Takes precedence over drain.",
     ),
-  drain: flag.default(false).describe("Also put a machine to sleep if its pods fit on other machines that are awake."),
+  drain: flag
+    .default(false)
+    .describe("Also put a machine to sleep if its pods fit on other machines that are awake, and move pods that block a pending pod."),
   node: choice(["delete", "keep"]).prefault("delete").describe("What happens to the Node object while its machine is asleep."),
   airing: between("1d", "300d")
     .prefault("30d")

@@ -182,3 +182,13 @@ test("a machine that hangs during the move is recovered", async () => {
   await site.pass(10);
   expect([site.where()[0], site.box.node.unschedulable, site.evicted]).toEqual([["rare"], false, ["web-0"]]);
 });
+
+test("a move whose run never starts is reported", async () => {
+  const site = await start();
+  const { bus } = site.runtime;
+  const { publish } = bus;
+  bus.publish = async (event, ...rest) => (event === podBlocked ? undefined : publish(event, ...rest));
+  site.train();
+  await site.pass(12);
+  expect(await site.problems()).toEqual(["normal no-room/default/train-0"]);
+});
