@@ -1,5 +1,5 @@
 import { type ManualCode, traitsOf } from "#events";
-import { fenceStepOf, groupingMs, type Item, maxMachines, offersColdStart, outageKey } from "./grouping.ts";
+import { fenceStepOf, groupingMs, type Item, leftAlone, machineKey, maxMachines, offersColdStart, outageKey } from "./grouping.ts";
 import { answeredAlarm, isWithin, type Notification } from "./notification.ts";
 
 /** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
@@ -17,8 +17,6 @@ const maxKnown = 4000;
 /** The offer of a cold start needs an answer, so it rings like a first question. */
 const coldStartOffer: AlarmCause = { name: "cold start", isUrgent: true, follows: [] };
 
-/** The name in `Matter.known` after a person has said to leave a machine alone. */
-export const leftAlone = (machine: string): string => `left alone ${machine}`;
 /** The name in `Matter.known` after a person has approved a run on a machine. */
 export const approvedFor = (machine: string): string => `approved ${machine}`;
 
@@ -57,12 +55,12 @@ export function alarmFor(matter: Notification, items: readonly Item[], now: numb
 
 const stepName = (step: ManualCode, { machines }: Item): string => `${step} ${machines[0]}`;
 
-/** What people learn from an item besides its problem: that its machines are down, and the step of a manual fence. */
+/** What people learn from an item besides its problem: its machines, whether they are down, and the step of a manual fence. */
 function factsOf(item: Item): string[] {
   const step = fenceStepOf(item);
   const outages = item.down ? item.machines.slice(0, maxMachines).map(outageKey) : [];
   const urgent = item.severity === "urgent" ? outages.map((name) => `urgent ${name}`) : [];
-  return [...(step ? [stepName(step, item)] : []), ...outages, ...urgent];
+  return [...(step ? [stepName(step, item)] : []), ...outages, ...urgent, ...item.machines.slice(0, maxMachines).map(machineKey)];
 }
 
 /** The steps of manual fences that people do not know yet. A request that returns after its confirmation has expired is new again. */

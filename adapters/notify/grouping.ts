@@ -23,6 +23,9 @@ export function fenceStepOf({ advice: [first] = [] }: Item): ManualCode | undefi
 
 /** The key of a matter that has reported this machine as down. */
 export const outageKey = (machine: string): string => `outage ${machine}`;
+export const machineKey = (machine: string): string => `machine ${machine}`;
+/** The name in `Matter.known` after a person has said to leave a machine alone. */
+export const leftAlone = (machine: string): string => `left alone ${machine}`;
 
 /** Problems in one place that begin within this time are taken to have one cause. */
 export const groupingMs = 10 * 60_000;
@@ -68,7 +71,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
     });
     // The id of the failing functions' entry changes with their number.
     const own = [`entry ${id}`, ...(kind === "function-error" ? [kind] : []), ...(entry.down ? some.map(outageKey) : [])];
-    const keys = [...own, ...(parent === undefined ? [] : [`run ${parent}`]), ...some.map((machine) => `machine ${machine}`)];
+    const keys = [...own, ...(parent === undefined ? [] : [`run ${parent}`]), ...some.map(machineKey)];
     return { ...entry, what: question?.ask ?? entry.what, kind, question, keys, places: [...new Set(places)] };
   });
 }
@@ -95,7 +98,8 @@ export function group(items: readonly Item[], matters: readonly Notification[], 
       ...item.places.flatMap((place) => byKey.get(place)?.toReversed() ?? []).filter((one) => recent.includes(one)),
       ...(recent.length >= maxAtOnce ? recent.toReversed() : []),
     ];
-    const fits = (one: Notification): boolean => (groups.get(one)?.length ?? 0) < maxItems && mayJoin(item, one, urgent.get(one));
+    const fits = (one: Notification): boolean =>
+      (groups.get(one)?.length ?? 0) < maxItems && mayJoin(item, one, urgent.get(one)) && (recent.includes(one) || continues(item, one));
     const matter = [...new Set(related)].find(fits) ?? begin(item);
     if (!groups.has(matter)) recent.push(matter);
     groups.set(matter, [...(groups.get(matter) ?? []), item]);
@@ -107,6 +111,21 @@ export function group(items: readonly Item[], matters: readonly Notification[], 
     link(matter, [...item.keys, ...(recent.includes(matter) ? item.places : [])]);
   }
   return groups;
+}
+
+/**
+ * Whether an item that shares a key with an older matter belongs to it. A matter can stay open for weeks, and keeps the keys of ended
+ * problems. The id of an entry proves nothing either, because all machines with one diagnosis get the same id.
+ */
+function continues(item: Item, { keys, known, machines: all, severity, shown = all }: Notification): boolean {
+  const { down, id, machines } = item;
+  if (machines.length === 0 || machines.length > maxMachines) return true;
+  if (item.keys.some((key) => key.startsWith("run ") && keys.includes(key))) return true;
+  if (machines.some((machine) => outageKey(machine) in known || leftAlone(machine) in known)) return true;
+  const named = new Set(shown);
+  if (!machines.some((machine) => named.has(machine))) return machines.some((machine) => machineKey(machine) in known);
+  // A new outage does not belong to a lesser problem that its machine shares with others, such as version drift.
+  return !down || severity === "urgent" || keys.includes(`entry ${id}`) || named.isSubsetOf(new Set(machines));
 }
 
 /**

@@ -14,10 +14,10 @@ import {
   type RunSummary,
   runText,
 } from "#events";
-import { approvedFor, leftAlone } from "./alarm.ts";
+import { approvedFor } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
 import { readDowntimeLines } from "./downtimes.ts";
-import { type Item, outageKey } from "./grouping.ts";
+import { type Item, leftAlone, outageKey } from "./grouping.ts";
 import type { AskedQuestion, Notification } from "./notification.ts";
 import type { PersonResponse } from "./transitions.ts";
 import { isInService, statesOf, subjectOf } from "./wording.ts";

@@ -90,7 +90,7 @@ describe("somebody is woken", () => {
     await raise("down/1", { machines });
     expect(phones.of("sam")).toHaveLength(1);
     await raise("down/3", { machines: ["worker-3"] });
-    expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
+    expect(phones.of("sam")).toMatchObject([{ over: false }, { severity: "urgent", machines: ["worker-3"] }]);
   });
 
   test("when a lost control plane needs hands after an answer, and not when that ends", async () => {
