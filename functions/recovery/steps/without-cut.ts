@@ -41,8 +41,8 @@ export async function recoverWithoutCut(
     if (loss.isFenced || (await freePodsOfUnplugged(machine, loss, round, ifStillRuns, step, ports))) {
       await untilPluggedIn(machine, loss, ifStillRuns, step, ports);
       await verifyReturn(machine, expected.before, step, ports, ifStillRuns);
-      await checkAndUncordon(machine, expected.daemonSets, step, ports);
-      step.endsAs(undefined, "an operator unplugged it and started it again");
+      const note = await checkAndUncordon(machine, expected.daemonSets, step, ports);
+      step.endsAs(undefined, `an operator unplugged it and started it again${note}`);
       return undefined;
     }
     loss = await verifyLossAgain(machine, ++round, step, ports);
@@ -53,15 +53,20 @@ export async function recoverWithoutCut(
 /** The machine may only have been disconnected from the network, so a new boot is not required. */
 async function returnUnfenced(machine: string, wasWoken: boolean, { daemonSets }: Expected, step: Step, ports: Ports): Promise<undefined> {
   await verifyReturn(machine, { bootId: null, system: null }, step, ports);
-  await checkAndUncordon(machine, inAnyBoot(Object.keys(daemonSets)), step, ports);
-  if (wasWoken) step.endsAs(undefined, "it was woken");
-  else step.endsAs("needless", "it came back by itself");
+  const note = await checkAndUncordon(machine, inAnyBoot(Object.keys(daemonSets)), step, ports);
+  if (wasWoken) step.endsAs(undefined, `it was woken${note}`);
+  else step.endsAs("needless", `it came back by itself${note}`);
 }
 
-/** A quarantined machine stays cordoned. `late-return` ends a quarantine for a failed boot, and an operator ends any other. */
-async function checkAndUncordon(machine: string, daemonSets: Agents, step: Step, ports: Ports): Promise<void> {
-  if (await step.read("check for a quarantine", () => ports.manualFences.isQuarantined(machine))) return;
+/**
+ * A quarantined machine stays cordoned: `late-return` ends a quarantine for a failed boot, and an operator ends any other. Returns what the
+ * run's result must add.
+ */
+async function checkAndUncordon(machine: string, daemonSets: Agents, step: Step, ports: Ports): Promise<string> {
+  if (await step.read("check for a quarantine", () => ports.manualFences.isQuarantined(machine)))
+    return `. It stays cordoned while it is quarantined. If that does not end by itself: lightsout release ${machine}`;
   const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
   await uncordon(machine, step, ports);
   await finishChecks();
+  return "";
 }

@@ -60,8 +60,9 @@ test.each([
         guards: (runtime, scene) => guardsOf(runtime, scene),
         data: { machine },
       },
-      ({ status, world: { box, world } }) => {
+      ({ journal, status, world: { box, world } }) => {
         expect([status, world.violations(), box.writes, box.volumes, box.did.taint]).toEqual(["ok", [], [], [], 1]);
+        expect(JSON.stringify(journal).includes("stays cordoned")).toBe(outlets > 0);
         // `late-return` uncordons a quarantined machine.
         expect(box.node).toMatchObject({ unschedulable: outlets > 0, taintedAt: undefined });
       },
