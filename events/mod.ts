@@ -6,7 +6,16 @@ export { isBlocked, isRestarting } from "./attention/machine-runs.ts";
 export { leaveOffText, nextAction, nextActionOfGroup } from "./attention/next-action.ts";
 export { readSite } from "./attention/read-site.ts";
 export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
-export { byPlace, type Found, groupByPlace, isRecoveryReplaced, type Place, patienceMs, type SiteRecords } from "./attention/site.ts";
+export {
+  byPlace,
+  type Found,
+  groupByPlace,
+  isRecoveryReplaced,
+  type Place,
+  patienceMs,
+  type RepairWork,
+  type SiteRecords,
+} from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";
 export type { Bus, StoredEvent } from "./bus/bus.ts";
 export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus/bus.ts";

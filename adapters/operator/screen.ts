@@ -2,7 +2,7 @@ import type { AttentionEntry, Hold, ManualFence, Obligation, RunStatus, RunSumma
 import type { ReadinessState } from "./readiness.ts";
 import type { CapacityView } from "./schema/capacity.ts";
 import type { GpuRow } from "./schema/gpus.ts";
-import type { MachineVersions } from "./schema/machine.ts";
+import type { MachineVersions, OutForRepair } from "./schema/machine.ts";
 import type { Queued, RolloutTable } from "./schema/rollout.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
@@ -73,7 +73,8 @@ export interface Tile {
   readonly bootMs?: number | undefined;
   readonly run?: string | undefined;
   readonly lost?: true | undefined;
-  /** It should serve, does not, and is not held. */
+  readonly outForRepair?: (OutForRepair & { readonly serving: boolean }) | undefined;
+  /** It should serve and does not, and neither a hold nor repair work explains that. */
   readonly down?: true | undefined;
   /** What is wrong with a machine that is held. */
   readonly trouble?: string | undefined;
@@ -132,6 +133,8 @@ export interface RunLine {
 
 /** An open question with all that a person needs to answer it. `id` is its nonce. */
 export interface QuestionCard {
+  /** Somebody may be working on its machine, so only the pages of the machine and of the run show it. */
+  readonly canWait?: true | undefined;
   readonly id: string;
   readonly run: string;
   readonly step: string;

@@ -3,6 +3,7 @@ import type { PowerWatcher } from "#adapters/power/watcher.ts";
 import { attentionController, controllerSources, isDeviceFailure, runController, type SiteController } from "#events";
 import { isKnownRefusal } from "#functions/operator/readiness/access.ts";
 import { createIsCovered } from "#functions/recovery/controllers/covered.ts";
+import { findRepairWork } from "#functions/recovery/controllers/repair-work.ts";
 import { findSick } from "#functions/repair/controllers/diagnosis/problems.ts";
 import { nodeChanges } from "#functions/shared/fleet/node-changes.ts";
 import type { Config } from "../schema/schema.ts";
@@ -44,6 +45,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     derived: { sources: derived, nodes: nodeChanges(shared.observed) },
     diagnoses: findSick({ runtime, ports }),
     isCovered,
+    repairs: findRepairWork({ runtime, ports }, isCovered),
     nodes: () => ports.cluster.seen()?.nodes,
     areNodesStale: () => ports.cluster.seen()?.reachable === false,
     ownProblems: () => refusedConfiguration(refused()),

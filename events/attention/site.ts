@@ -30,6 +30,17 @@ export interface Place {
   readonly bmc?: { readonly can?: readonly string[] };
   /** Absent if the machine has no outlets that Lightsout can switch. */
   readonly mains?: object;
+  /** Its problems are expected, so they are not grouped with those of other machines. */
+  readonly isUnderRepair?: boolean;
+}
+
+/** A machine that is out for repair. */
+export interface RepairWork {
+  /** Nothing depends on the machine now, so work on it alerts nobody. */
+  readonly isQuiet: boolean;
+  /** It has been down for longer than its cordon explains. */
+  readonly isOverdue?: boolean;
+  readonly isCordoned?: boolean;
 }
 
 /** The records of a site in the store at one moment. */
@@ -60,6 +71,8 @@ export interface SiteRecords {
   readonly restored?: Restored | undefined;
   /** Machines whose work is done by others while they are down. */
   readonly covered?: ReadonlySet<string>;
+  /** The machines that are out for repair. */
+  readonly repairs?: ReadonlyMap<string, RepairWork>;
   /** Absent while they cannot be known. */
   readonly diagnoses?: Diagnoses | undefined;
   /** Machines whose automatic recovery a mass failure has paused. */
@@ -159,6 +172,18 @@ export function groupByPlace<Kind extends string, Of extends Affected>(
   found: readonly Of[],
   placeOf: SiteRecords["placeOf"],
 ): (Shared<Of> & { readonly kind: Kind; readonly subject: string })[] {
+  const { expected = [], others = [] } = Object.groupBy(found, ({ machine }) => (placeOf(machine)?.isUnderRepair ? "expected" : "others"));
+  return [
+    ...groupsOf(domain, others, placeOf).map((group) => ({ kind, ...group })),
+    ...groupsOf(domain, expected, placeOf).map((group) => ({ kind, ...group, subject: `repair/${group.subject}` })),
+  ];
+}
+
+function groupsOf<Of extends Affected>(
+  domain: string,
+  found: readonly Of[],
+  placeOf: SiteRecords["placeOf"],
+): (Shared<Of> & { readonly subject: string })[] {
   if (found.length === 0) return [];
   const where = ({ machine }: Of) => sharedPlace(placeOf(machine), domain) ?? machine;
   const places = Map.groupBy(
@@ -171,7 +196,7 @@ export function groupByPlace<Kind extends string, Of extends Affected>(
     const all = [first, ...more];
     const [since] = all.flatMap((one) => one.since ?? []).toSorted();
     const who = more.length === 0 ? `${first.machine} is` : `${all.length} machines (${place}) are`;
-    return [{ kind, subject: place, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
+    return [{ subject: place, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
   });
 }
 

@@ -32,18 +32,23 @@ export interface KindTraits<Kind extends string = ProblemKind> {
   readonly followsDecline?: true;
   /** Its delay must pass for one and the same machine, because brief faults of different machines overlap in a large fleet. */
   readonly isDelayedPerMachine?: true;
+  /** Work on a machine that is out for repair causes it, so it is news while nothing depends on that machine. */
+  readonly duringRepair?: "expected" | "expected-while-down";
 }
 
 const outage = { covers: "any-diagnosis" } as const;
 const ofMachine = { ...outage, hasNextAction: true } as const;
 const wait = { ...outage, isWait: true } as const;
 
+const ofWork = { duringRepair: "expected" } as const;
+const ofShutdown = { duringRepair: "expected-while-down" } as const;
+
 const kinds = {
   // Machines that do not serve
-  lost: { ...ofMachine, followsDecline: true },
-  off: { ...ofMachine, followsDecline: true },
+  lost: { ...ofWork, ...ofMachine, followsDecline: true },
+  off: { ...ofWork, ...ofMachine, followsDecline: true },
   cut: { ...ofMachine, followsDecline: true },
-  "control-plane": { ...ofMachine, omits: "off", followsDecline: true },
+  "control-plane": { ...ofWork, ...ofMachine, omits: "off", followsDecline: true },
   quarantine: { ...ofMachine, omits: "down", explains: ["check-failed"] },
   "false-proof": { ...outage, explains: ["quarantine"] },
   "old-etcd": outage,
@@ -66,8 +71,9 @@ const kinds = {
       "cluster", "cluster-unstable", "etcd", "etcd-member", "etcd-unread", "api-server", "static-pod", "static-pods-unread",
     ],
   },
-  "late-lease": { covers: "down", isOutage: true },
-  down: { followsDecline: true, mayBeOutage: true },
+  "late-lease": { ...ofWork, covers: "down", isOutage: true },
+  down: { ...ofWork, followsDecline: true, mayBeOutage: true },
+  "cordoned-down": { followsDecline: true, mayBeOutage: true },
   hypervisor: { followsDecline: true },
   sick: { mayBeOutage: true },
 
@@ -83,12 +89,12 @@ const kinds = {
   accepted: {},
 
   // Runs that wait
-  question: { ...wait, inheritsUrgency: true, explains: ["blackout", "host-down"] },
+  question: { ...ofShutdown, ...wait, inheritsUrgency: true, explains: ["blackout", "host-down"] },
   parked: wait,
-  held: wait,
-  behind: { ...wait, followsDecline: true },
+  held: { ...ofShutdown, ...wait },
+  behind: { ...ofShutdown, ...wait, followsDecline: true },
   freeze: { ...wait, followsDecline: true },
-  hold: { followsDecline: true, mayBeOutage: true },
+  hold: { ...ofShutdown, followsDecline: true, mayBeOutage: true },
   stranded: {},
 
   // Unfinished work
@@ -121,17 +127,17 @@ const kinds = {
   },
 
   // BMCs, outlets and batteries
-  "bmc-lost": { covers: "down" },
-  "outlets-lost": { covers: "down" },
-  bmc: { isDelayedPerMachine: true },
+  "bmc-lost": { ...ofWork, covers: "down" },
+  "outlets-lost": { ...ofWork, covers: "down" },
+  bmc: { ...ofWork, isDelayedPerMachine: true },
   firmware: { explains: ["bmc"] },
-  outlets: { isDelayedPerMachine: true },
+  outlets: { ...ofWork, isDelayedPerMachine: true },
   "bmc-hands": { mayBeOutage: true },
-  "bmc-critical": {},
+  "bmc-critical": ofShutdown,
   "bmc-warning": {},
-  "bmc-subscriptions": {},
-  "console-unrecorded": {},
-  hardware: {},
+  "bmc-subscriptions": ofWork,
+  "console-unrecorded": ofWork,
+  hardware: ofShutdown,
   ups: {},
   "ups-fault": {},
   "battery-off": {},
@@ -140,7 +146,7 @@ const kinds = {
   // Machines that provide less than their baseline
   baseline: {},
   "links-lost": {},
-  "baseline-unread": {},
+  "baseline-unread": ofShutdown,
 
   // A site's own checks
   "check-failed": {},
@@ -149,7 +155,7 @@ const kinds = {
   // GPUs
   "gpu-fault": { covers: "missing-gpus" },
   "gpu-aside": { covers: "missing-gpus" },
-  "gpus-unread": {},
+  "gpus-unread": ofShutdown,
 
   // Scaling
   capacity: {},
@@ -194,7 +200,7 @@ const kinds = {
   "api-server": { explains: ["cluster", "drift", "kubernetes-upgrade"] },
 
   // Machines that serve, but would not be recovered
-  unprotected: {},
+  unprotected: ofWork,
   quorum: {},
 
   // Functions

@@ -22,6 +22,8 @@ export interface AttentionEntry {
   readonly machines: readonly string[];
   /** Set if it is about machines that are down. Such entries come first among equally severe ones. */
   readonly down?: true;
+  /** Set if its machines are out for repair, and work on them may be the cause. */
+  readonly outForRepair?: true;
   /** The kinds of parts that have failed, such as `drive`, if it is about nothing else. One failing part notifies people once. */
   readonly parts?: readonly string[];
   /** The run that waits for the person's answer. */

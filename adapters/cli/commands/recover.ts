@@ -72,7 +72,7 @@ function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
     ...(answering
       ? [`Recovery does not fix a machine that responds but is unhealthy. For the next step: lightsout why ${answering.machine}`]
       : []),
-    `To exclude a machine from recovery and from this count: lightsout hold ${first.machine} --reason "out of service"`,
+    `To exclude a machine from recovery and from this count: lightsout hold ${first.machine} --for 1d --reason "out of service"`,
     ...(lost.length > 1 && !answering ? ["To recover all in turn, stopping at the first failure: lightsout recover --all"] : []),
   ];
 }

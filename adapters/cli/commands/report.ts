@@ -46,7 +46,7 @@ const durationLine = (label: string, some: DurationSummary | undefined): string[
   some ? [`${label}: median ${time(some.medianMs)}, longest ${time(some.maxMs)}`] : [];
 
 function summaryLines({ patterns, savedMoney, since, total, unobserved, until }: OutageReport): Line[] {
-  const { availability, endedWithoutPerson, plannedOutages, savedKWh, unplannedOutages } = total;
+  const { availability, endedWithoutPerson, gpuHoursLost, outForRepairMs, plannedOutages, savedKWh, unplannedOutages } = total;
   const unobservedMs = unobserved.reduce((sum, { from, to }) => sum + Date.parse(to) - Date.parse(from), 0);
   const gap = unobservedMs > 0 ? ` (Lightsout did not observe ${time(unobservedMs)} of this period)` : "";
   return [
@@ -55,6 +55,8 @@ function summaryLines({ patterns, savedMoney, since, total, unobserved, until }:
     ...durationLine("Time to recover", total.timeToRecover),
     ...durationLine("Time to free pods", total.timeToFreePods),
     `Waiting for an operator: ${time(total.waitingMs)}`,
+    ...(outForRepairMs ? [`Out for repair: ${time(outForRepairMs)}`] : []),
+    ...(gpuHoursLost ? [`GPU-hours lost: ${gpuHoursLost}`] : []),
     ...(savedKWh === undefined ? [] : [`Energy saved by sleep: ${savingText({ kWh: savedKWh, money: savedMoney })}`]),
     ...(savedKWh === undefined && total.asleepMs > 0 ? ["Energy saved by sleep: unknown, because no idle draw was measured"] : []),
     ...patterns.map(({ summary }) => paint("bold", `Repeated: ${summary}`)),
@@ -62,11 +64,13 @@ function summaryLines({ patterns, savedMoney, since, total, unobserved, until }:
 }
 
 function availabilityTable<Row extends Availability>(head: string, rows: readonly Row[], nameOf: (row: Row) => string): Line[] {
+  const hasRepairs = rows.some(({ outForRepairMs }) => outForRepairMs);
   const cells = rows.map((row) => {
     const times = [row.unplannedMs, row.waitingMs, row.plannedMs, row.asleepMs, row.offMs, row.unknownMs];
+    if (hasRepairs) times.push(row.outForRepairMs ?? 0);
     return [nameOf(row), percent(row.availability), `${row.unplannedOutages}`, ...times.map(time)];
   });
-  const heads = [head, "AVAILABLE", "OUTAGES", "DOWN", "WAITING", "PLANNED", "ASLEEP", "OFF", "UNKNOWN"];
+  const heads = [head, "AVAILABLE", "OUTAGES", "DOWN", "WAITING", "PLANNED", "ASLEEP", "OFF", "UNKNOWN", ...(hasRepairs ? ["REPAIR"] : [])];
   return ["", ...table(heads, cells, { spare: ["OFF", "ASLEEP", "WAITING"] })];
 }
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { SiteStatus } from "#adapters/operator/port.ts";
-import { listed, runText } from "#plain";
-import type { Line } from "../layout.ts";
+import { humanDuration, listed, runText } from "#plain";
+import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 import { attentionLines } from "./attention.ts";
@@ -33,11 +33,25 @@ const maxItems = 3;
 const counts = (all: Readonly<Record<string, number>>): string[] =>
   Object.entries(all).flatMap(([label, count]) => (count > 0 ? `${count} ${label}` : []));
 
+/** Each takes only one line, and a large site has several on any day. */
+const maxRepairs = 10;
+
+function repairLines(all: NonNullable<SiteStatus["outForRepair"]>, now: string): Line[] {
+  if (all.length === 0) return [];
+  const cells = all.slice(0, maxRepairs).map(({ machine, serving, since, text }) => {
+    const age = since === undefined ? "unknown" : humanDuration(Math.max(1000, Date.parse(now) - Date.parse(since)));
+    return [machine, age, serving ? `${text} (still serving)` : text];
+  });
+  const more = counts({ "more: lightsout status --json": all.length - maxRepairs });
+  return ["", paint("bold", "Out for repair"), ...table(["MACHINE", "AGE", "REASON"], cells), ...more];
+}
+
 function statusLines({
   lightsout,
   machines,
   now,
   ok,
+  outForRepair = [],
   problems,
   questions,
   readiness,
@@ -67,6 +81,7 @@ function statusLines({
     paint(ok ? "bold" : "red", `${site}: ${summary}`),
     "",
     field("Serving", `${serving} of ${total}`, ...counts({ "not serving": notServing, "off or asleep": off, unknown })),
+    ...(outForRepair.length > 0 ? [field("Repair", `${outForRepair.length} out for repair`)] : []),
     field("Protected", `${recover} of ${total}`, ...counts({ "more with approval": ask, "only observed": observe, ...others })),
     field("Problems", store.ok ? `${open.length}` : `at least ${Math.max(open.length, 1)}`),
     field("Approvals", `${questions ?? "unknown"}`),
@@ -78,6 +93,7 @@ function statusLines({
       failing.length === 0 ? "controllers ok" : `controllers: ${listed(failing)}`,
     ),
     ...section("Problems", open, "lightsout attention", (entry) => attentionLines(entry, now)),
+    ...repairLines(outForRepair, now),
     ...section(
       "Dependencies on the cluster",
       problems.filter(({ kind, severity }) => kind === "dependency" && severity === "news"),

@@ -7,6 +7,7 @@ import { onKey } from "./keys.ts";
 import { board, follow, loadInitialState } from "./live.ts";
 import { closeDialog, dialog } from "./parts/dialog.ts";
 import { html, say, type View } from "./parts/marks.ts";
+import { dueQuestions } from "./parts/question.ts";
 import { route } from "./route.ts";
 import { shell } from "./shell.ts";
 import { Audit } from "./views/audit.ts";
@@ -59,7 +60,8 @@ effect(() => {
   if (me.value === null) [board.value, dialog.value] = [undefined, undefined];
 });
 effect(() => {
-  const { questions = [], site } = board.value ?? {};
+  const { site } = board.value ?? {};
+  const questions = dueQuestions(board.value);
   document.title = `${questions.length > 0 ? `(${questions.length}) ` : ""}Lightsout ${site ?? ""}`;
 });
 render(h(App, {}), document.body);

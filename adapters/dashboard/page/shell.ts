@@ -7,6 +7,7 @@ import { dialog } from "./parts/dialog.ts";
 import { freezeTexts } from "./parts/freeze.ts";
 import { html, lamps, type Mark, mark, type View } from "./parts/marks.ts";
 import { openOrder } from "./parts/order.ts";
+import { dueQuestions } from "./parts/question.ts";
 import { route, toRun, views } from "./route.ts";
 import { notice, series } from "./sending.ts";
 import { logOut } from "./views/login.ts";
@@ -14,7 +15,8 @@ import { clock, span } from "./words.ts";
 
 /** What surrounds every view. On a phone, the navigation and Freeze are at the bottom. */
 export function shell(content: View): View {
-  const { frozen, questions = [], site } = board.value ?? {};
+  const { frozen, site } = board.value ?? {};
+  const questions = dueQuestions(board.value);
   const asks = questions.length > 0 && html`<span class="n">${questions.length}<span class="hide"> pending</span></span>`;
   const links = views.map(
     ({ mark: is, name, view }) => html`<a href="#/${view}" aria-current=${view === route.value.view ? "page" : undefined}>

@@ -56,6 +56,7 @@ export const attentionEntry = component<AttentionEntry>()(
       what: z.string(),
       why: z.string().exactOptional().describe("additional evidence, if any"),
       machines: z.array(z.string()),
+      outForRepair: z.literal(true).exactOptional().describe("its machines are out for repair, and work on them may be the cause"),
       down: z.literal(true).exactOptional().describe("it is about machines that are down; such entries come first within their severity"),
       parts: z.array(z.string()).exactOptional().describe("the kinds of parts that have failed, such as drive"),
       run: z.string().exactOptional().describe("the run that is waiting for approval"),

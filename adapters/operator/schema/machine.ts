@@ -4,6 +4,7 @@ import { type Infer, named } from "./component.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { hardwareRow } from "./hardware.ts";
 import { readiness } from "./readiness.ts";
+import { outForRepair } from "./repair.ts";
 import { queued } from "./rollout.ts";
 import { obligation, timestamp } from "./run.ts";
 
@@ -73,6 +74,7 @@ export const status = named(
       left: z.array(obligation.shape.kind).describe("changes that runs left on the machine and that need manual cleanup"),
       // Absent if the machine is in service or meant to be off, or if the cluster is not responding.
       diagnosis: diagnosis.exactOptional(),
+      outForRepair: outForRepair.exactOptional(),
     })
     .describe("the status of a machine, from the latest facts about it; every interface shows it in its own words"),
 );
@@ -166,6 +168,7 @@ export type Trusted = Pick<MachineRow, keyof typeof trusted>;
 export type DrillRow = Infer<typeof drill>;
 export type Objection = Infer<typeof objection>;
 export type Way = Infer<typeof way>;
+export type OutForRepair = Infer<typeof outForRepair>;
 export type MachineStatus = Infer<typeof status>;
 export type RunningVersion = Infer<typeof version>;
 export type MachineVersions = Infer<typeof versions>;

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { readinessClasses, readinessStates } from "../readiness.ts";
 import { type Infer, named, rows } from "./component.ts";
 import { attentionEntry } from "./fleet.ts";
+import { outForRepair } from "./repair.ts";
 import { runSummary, timestamp } from "./run.ts";
 
 export const readiness = named(
@@ -34,8 +35,18 @@ export const siteStatus = named(
       ok: z.boolean().describe("everything was verified, and nothing is wrong"),
       summary: z.string().describe("the most important finding and how many serving machines are unprotected, as display text"),
       machines: z
-        .strictObject({ total: count, serving: count, notServing: count, off: count, unknown: count })
+        .strictObject({
+          total: count,
+          serving: count,
+          notServing: count,
+          off: count,
+          unknown: count,
+          outForRepair: count.exactOptional().describe("these machines are also in one of the other counts; absent if there are none"),
+        })
         .describe("off: asleep, or powered off on request; serving, notServing and unknown count the remaining machines"),
+      outForRepair: rows({ machine: z.string(), ...outForRepair.shape, serving: z.boolean() })
+        .exactOptional()
+        .describe("the machines that are out for repair: those that do not serve first, then the oldest"),
       readiness: z.strictObject({ recover: count, ask: count, observe: count, blocked: count, unknown: count }),
       unprotected: rows({ ...readiness.shape, machines: z.array(z.string()) }).describe(
         "machines that would not be recovered automatically, grouped by state, code and class, worst first; `reason` is that of the first machine",

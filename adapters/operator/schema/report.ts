@@ -21,6 +21,8 @@ const availability = {
   asleepMs: ms,
   offMs: ms,
   unknownMs: ms,
+  outForRepairMs: ms.optional().describe("time out for repair and unable to take pods; a part of unplannedMs, plannedMs and offMs"),
+  gpuHoursLost: z.number().optional().describe("all GPUs of a machine, for its downtime and its time out for repair; absent without GPUs"),
   waitingMs: ms.describe("time spent waiting for an operator during unplanned outages"),
   unplannedOutages: z.int(),
   plannedOutages: z.int(),

@@ -143,14 +143,23 @@ export const runHelp = {
     steps: [step("Update the role", "lightsout file rbac.yaml | kubectl apply -f -")],
   },
   "foreign-cordon": {
-    meaning: "A healthy Node has been cordoned by someone else for over 4 hours. Lightsout removes only its own cordons.",
-    causes: "Forgotten maintenance, or another controller that stopped halfway.",
+    meaning:
+      "Someone else cordoned a Node over 4 hours ago. You are notified only if it has rebooted since and is healthy, or if a waiting pod fits only there.",
+    causes: "A long repair, forgotten maintenance, or another controller that stopped halfway.",
     steps: [
       step("If the cordon was forgotten, remove it", "kubectl uncordon <node>"),
       step(
-        "If it is intended, hold the machine. A held machine is not recovered",
-        'lightsout hold <machine> --reason "cordoned on purpose"',
+        "If the work continues, hold the machine for that time. A held machine is not recovered",
+        "lightsout hold <machine> --for 1d --reason repair",
       ),
+    ],
+  },
+  "cordoned-down": {
+    meaning: "A worker that someone else has cordoned has been down for over an hour, and has no hold. No pod is stuck on it.",
+    causes: "A long repair, a machine that was left off after the work, or a reboot that failed.",
+    steps: [
+      step("If someone is working on the machine, hold it for that time", "lightsout hold <machine> --for 1d --reason repair"),
+      step("Otherwise, see what brings it back", "lightsout why <machine>"),
     ],
   },
   running: {

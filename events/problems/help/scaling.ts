@@ -45,7 +45,7 @@ export const scalingHelp = {
     meaning: "A machine that should be asleep is powered on, but is not in service.",
     causes: "Someone powered it on for maintenance, or it started after a power failure and did not finish booting.",
     steps: [
-      step("If someone is working on the machine, hold it", "lightsout hold <machine> --reason maintenance"),
+      step("If someone is working on the machine, hold it", "lightsout hold <machine> --for 4h --reason maintenance"),
       step("Otherwise restart it", "lightsout power cycle <machine>"),
     ],
   },

@@ -15,7 +15,9 @@ import type { Ports } from "../../shared/define/define.ts";
 import { readFacts } from "../../shared/fleet/read-facts.ts";
 import { healthRecord } from "../../shared/records/diagnosis.ts";
 import { coverageKey, coverageRecords, readOutageLog } from "../../shared/records/outages.ts";
+import { takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import { createRecorder } from "./recorder.ts";
+import { createRepairLog } from "./repairs.ts";
 import { withNode } from "./rules/machine-log.ts";
 import { heartbeatMs, staleMs, withWatched } from "./rules/spans.ts";
 import { createSightings, type Sighting } from "./sightings.ts";
@@ -43,11 +45,13 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
   const { clock, picture, store } = runtime;
   const { inventory } = ports;
   const record = createRecorder(runtime, ports);
+  const repairs = createRepairLog(runtime, ports);
   let term: Term | undefined;
   let wake = (): void => undefined;
 
   function enqueue(machine: string, sighting?: Sighting): void {
     if (!term || !inventory.has(machine)) return;
+    if (sighting?.state === "down") repairs.follow(machine);
     const queue = term.due.get(machine) ?? [];
     if (sighting) queue[Math.min(queue.length, maxQueued)] = sighting;
     term.due.set(machine, queue);
@@ -71,6 +75,7 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
       const { at, node, state } = sightings.current(name);
       const isCurrent = state === "up" && log?.pool === pool && !log.off && !log.removedAt && isSameJson(log, withNode(log, node, at));
       if (!isCurrent) enqueue(name);
+      if (log?.repair || !takesItsPods(sightings.nodeOf(name))) repairs.follow(name);
     }
   }
 
@@ -128,7 +133,10 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
     minPauseMs: () => 5000,
     async watch(context: ControllerContext): Promise<Stop> {
       wake = context.wake;
-      return await cluster.watch(sightings.see);
+      return await cluster.watch((seen) => {
+        sightings.see(seen);
+        if (term && repairs.see(seen)) wake();
+      });
     },
     lead(): () => void {
       term = { since: clock.now(), due: new Map(), open: new Set() };
@@ -147,6 +155,7 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
       current.comparedWatch = watch;
       await compareRuns(current);
       if (current.due.size > 0) await recordDue(current, round);
+      await repairs.record(round);
     },
   };
 }

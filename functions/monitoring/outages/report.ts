@@ -6,6 +6,7 @@ import type { OffPeriod, OutageRecord, Span } from "../../shared/rules/outage.ts
 import { readSleepSaving } from "./energy.ts";
 import { availabilityOf, type MachineHistory, type Period, topCauses } from "./rules/availability.ts";
 import { waitedMs } from "./rules/durations.ts";
+import { repairPeriodsOf } from "./rules/machine-log.ts";
 import { clip, measureWithout, unobservedIn } from "./rules/spans.ts";
 import { timelineOf } from "./rules/timeline.ts";
 
@@ -33,7 +34,12 @@ export async function readReport(sources: Sources, query: ReportQuery): Promise<
   const histories = await readHistories(sources, log, query, span);
 
   const rows = await mapPausing(histories, (history) => ({ history, sums: availabilityOf([history], period) }));
-  rows.sort((a, b) => b.sums.unplannedMs - a.sums.unplannedMs || b.sums.unplannedOutages - a.sums.unplannedOutages);
+  rows.sort(
+    (a, b) =>
+      b.sums.unplannedMs - a.sums.unplannedMs ||
+      b.sums.unplannedOutages - a.sums.unplannedOutages ||
+      (b.sums.outForRepairMs ?? 0) - (a.sums.outForRepairMs ?? 0),
+  );
   const worst = rows.slice(0, limit);
   const pools = [...Map.groupBy(histories, ({ pool }) => pool)];
   const outages = histories.flatMap((history) => history.outages).sort((a, b) => b.start - a.start);
@@ -86,7 +92,9 @@ async function readHistories({ ports, runtime }: Sources, log: OutageLog, query:
     const own = log.machines.get(machine);
     const current: OffPeriod[] = own?.off ? [[own.off.since, now, own.off.kind, savedWh(own, now, false) ?? null]] : [];
     const offPeriods = [...(own?.offPeriods ?? []), ...current].filter(([start, end]) => start < to && end > from);
-    return { machine, pool, log: own, outages: outages.get(machine) ?? [], offPeriods };
+    const repairPeriods = own && repairPeriodsOf(own, now);
+    const gpus = inventory.has(machine) ? inventory.machine(machine).gpus : 0;
+    return { machine, pool, gpus, repairPeriods, log: own, outages: outages.get(machine) ?? [], offPeriods };
   });
 }
 

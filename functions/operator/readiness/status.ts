@@ -16,7 +16,8 @@ import {
   withinOr,
 } from "#events";
 import { waitsForPerson } from "../../shared/fleet/fleet.ts";
-import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
+import { isHealthy, type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
+import { outForRepairOf, takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import { isFault, readinessFor } from "./classify.ts";
 import { type Surveyed, type SurveySources, servesUnprotected, surveyReadiness } from "./survey.ts";
 
@@ -55,13 +56,15 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const problem = open.find((entry) => !isDrift(entry));
   const drift = open.find(isDrift);
   const unhealthy = surveyed && unhealthyText(surveyed, services);
+  const outForRepair = surveyed && repairRows(surveyed, services);
+  const canWait = new Set(problems.flatMap(({ run, severity }) => (severity === "news" ? (run ?? []) : [])));
   const finding = [
     !surveyed && unread.reason,
     // The attention list includes a machine that is down only after some minutes. Until then, a less severe problem must not hide that
     // machine.
     problem && (!unhealthy || problem.down || problem.severity === "urgent" ? problem.what : `${unhealthy}. ${problem.what}`),
     broken && `Lightsout cannot ${broken.task}`,
-    runs?.some(waitsForPerson) && "A run is waiting for your decision",
+    runs?.some((one) => waitsForPerson(one) && !canWait.has(one.run)) && "A run is waiting for your decision",
     freeze && `${unhealthy ? `${unhealthy}. ` : ""}Everything is frozen: ${freeze.reason}`,
     unhealthy,
     surveyed && blockedText(surveyed),
@@ -77,7 +80,8 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     now: new Date(clock.now()).toISOString(),
     ok: finding === undefined && !drift,
     summary: headline.filter((text) => typeof text === "string").join(". ") || "Nothing needs attention",
-    machines,
+    machines: outForRepair?.length ? { ...machines, outForRepair: outForRepair.length } : machines,
+    ...(outForRepair && { outForRepair }),
     readiness,
     unprotected: groups.filter(({ state }) => state !== "recover"),
     problems,
@@ -116,16 +120,27 @@ async function attempt<Value>(clock: Clock, timeoutMs: number, reading: Promise<
   return (await withinOr(clock, timeoutMs, settled, undefined)) ?? { error: `no answer in ${humanDuration(timeoutMs)}` };
 }
 
-type Service = Exclude<keyof SiteStatus["machines"], "total">;
+type Service = Exclude<keyof SiteStatus["machines"], "total" | "outForRepair">;
 
 function serviceOf(facts: MachineFacts, seen: BucketCopy<"seen"> | undefined): Service {
   if (!shouldServe(facts)) return "off";
   const host = facts.machine.hypervisor && seen && hypervisorRecord.in(seen, facts.machine.name);
   if (host) return host.silentSince === undefined ? "serving" : "notServing";
   if (facts.cluster !== "answers") return "unknown";
-  const { diagnosis, node } = statusOf(facts);
-  return node === "ready" && !diagnosis?.lasting ? "serving" : "notServing";
+  return isHealthy(statusOf(facts)) && takesItsPods(facts.node) ? "serving" : "notServing";
 }
+
+function repairRows(surveyed: readonly Surveyed[], services: readonly Service[]): NonNullable<SiteStatus["outForRepair"]> {
+  const rows = surveyed.flatMap(({ facts }, index) => {
+    const out = outForRepairOf(facts);
+    return out ? { machine: facts.machine.name, ...out, serving: services[index] === "serving" } : [];
+  });
+  return rows.sort((a, b) => Number(a.serving) - Number(b.serving) || (a.since ?? "").localeCompare(b.since ?? ""));
+}
+
+/** For a worker that is out for repair and has lost no workload, only the attention list says whether something is wrong. */
+const isUnderRepair = (facts: MachineFacts): boolean =>
+  facts.machine.role === "worker" && !facts.incident?.workloads?.length && outForRepairOf(facts) !== undefined;
 
 function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
   const groups = Map.groupBy(surveyed, ({ readiness }) => `${readiness.state} ${readiness.code} ${readiness.class}`);
@@ -137,11 +152,13 @@ function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
 /** Names the machines that do not serve, even before the attention list does. Machines with planned work or a hold are left out. */
 function unhealthyText(surveyed: readonly Surveyed[], services: readonly Service[]): string | undefined {
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
-  const down = surveyed.filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isPlanned(facts));
+  const down = surveyed
+    .filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isHealthy(statusOf(facts)))
+    .filter(({ facts }) => !isPlanned(facts) && !isUnderRepair(facts));
   return down.length > 0 ? `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}` : undefined;
 }
 
 function blockedText(surveyed: readonly Surveyed[]): string | undefined {
-  const [fault] = groupsOf(surveyed.filter(({ readiness }) => isFault(readiness)));
+  const [fault] = groupsOf(surveyed.filter(({ facts, readiness }) => isFault(readiness) && !isUnderRepair(facts)));
   return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
 }

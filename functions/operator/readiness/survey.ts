@@ -3,6 +3,7 @@ import type { Readiness } from "#adapters/operator/port.ts";
 import { type FleetPicture, type Guard, mapInSlices, type RuntimeContext } from "#events";
 import { type MachineFacts, shouldServe } from "../../shared/fleet/status.ts";
 import { needsForcedDrill } from "../../shared/rules/drill.ts";
+import { takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import { type FleetSources, viewFleet } from "../fleet-view.ts";
 import { createObjections } from "../objections.ts";
 import { readShownFacts } from "../shown-facts.ts";
@@ -27,7 +28,7 @@ export interface Surveyed {
 
 /** Whether a machine is in service and would not be recovered automatically, for whatever reason. */
 export const servesUnprotected = ({ facts, readiness }: Surveyed): boolean =>
-  readiness.state !== "recover" && facts.node?.ready === "true" && shouldServe(facts);
+  readiness.state !== "recover" && takesItsPods(facts.node) && shouldServe(facts);
 
 /** Predicts the recovery of every machine from the fleet picture. It asks no BMC. */
 export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[]> {

@@ -14,12 +14,14 @@ const podsEveryMs = 10_000;
 /** A slow cluster must not delay the board. The card then keeps the previous list. */
 const podsWithinMs = 200;
 
-/** Marks the machines that are lost, or are not Ready and reported as down. A hold says that an operator has taken over. */
+/** Marks the machines that are lost, or are not Ready and reported as down. A hold or repair work explains an outage. */
 export function markDown(tiles: readonly Tile[], attention: readonly AttentionEntry[]): Tile[] {
   const reported = new Set(attention.flatMap(({ down, machines }) => (down ? machines : [])));
-  const isDown = ({ id, lamps: [, , ready], lost, state }: Tile): boolean =>
-    state !== "held" && (lost === true || (ready === "bad" && reported.has(id)));
-  return tiles.map((tile) => (isDown(tile) ? { ...tile, down: true } : tile));
+  const alerting = new Set(attention.flatMap(({ down, machines, severity }) => (down && severity !== "news" ? machines : [])));
+  const isExplained = ({ id, outForRepair, state }: Tile): boolean =>
+    state === "held" || (outForRepair !== undefined && reported.has(id) && !alerting.has(id));
+  const isDown = ({ id, lamps: [, , ready], lost }: Tile): boolean => lost === true || (ready === "bad" && reported.has(id));
+  return tiles.map((tile) => (isDown(tile) && !isExplained(tile) ? { ...tile, down: true } : tile));
 }
 
 /** The machines that get a card: first those with an urgent problem of their own, and last those that a run is bringing back. */

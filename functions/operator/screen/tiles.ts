@@ -2,9 +2,10 @@ import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
 import { guardText, personText, powerFailureText, type RunSummary } from "#events";
 import type { Member } from "../../shared/fleet/fleet.ts";
-import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../shared/fleet/status.ts";
+import { expectedGpus, gpuFaultOf, hasGpuDevices, isHealthy, type MachineFacts, missingGpus, statusOf } from "../../shared/fleet/status.ts";
 import type { VersionsOf } from "../../shared/probes/machine-versions.ts";
 import { judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
+import { takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import type { TraitsById } from "../../shared/rules/traits.ts";
 import { drawOf } from "../capacity.ts";
 
@@ -39,6 +40,7 @@ export function tileOf(
     bootMs: member.learned.bootMs,
     run: run?.run,
     lost: isLost(status) || undefined,
+    outForRepair: status.outForRepair && { ...status.outForRepair, serving: isHealthy(status) && takesItsPods(node) },
     undrilled: (bmc ?? mains) && !drilled ? true : undefined,
     ...state,
     ...(diagnosis && state.state === "ready" && { state: "fault", says: "Unhealthy", since: timeOf(diagnosis.since) }),
@@ -96,7 +98,10 @@ const conditions: Wording = {
     since: timeOf(power?.silent?.since),
   }),
   cordoned: () => ({ state: "ready", says: "Cordoned" }),
-  ready: () => ({ state: "ready", says: "Ready" }),
+  ready: (_, { outForRepair: out }) =>
+    out?.reason === "gpu"
+      ? { state: "fault", says: "GPU out of service", why: out.text, since: timeOf(out.since) }
+      : { state: "ready", says: "Ready" },
   on: () => ({ state: "ready", says: "On" }),
   "no-node": () => ({ state: "unknown", says: "No Node" }),
 };

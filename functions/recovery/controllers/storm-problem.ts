@@ -49,7 +49,9 @@ export async function stormProblem(
   // The check of the shared cause replaces this machine's manual step, so a command that must follow other work is left out.
   const mayRecover = first !== undefined && !advice.manual && advice.commands.some((command) => isCommand(command, "recover", first));
   const forFirst =
-    first === undefined ? [] : [lightsout(mayRecover ? "recover" : "why", first), lightsout("hold", first, "--reason", "out of service")];
+    first === undefined
+      ? []
+      : [lightsout(mayRecover ? "recover" : "why", first), lightsout("hold", first, "--for", "1d", "--reason", "out of service")];
   const storm = {
     kind: "storm",
     subject: group,

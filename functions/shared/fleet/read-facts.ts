@@ -20,10 +20,12 @@ import {
   settingsOf,
 } from "#events";
 import { baselineRecord } from "../records/baseline.ts";
+import { cordonRecord } from "../records/cordons.ts";
 import { healthRecord } from "../records/diagnosis.ts";
 import { reachRecord } from "../records/reach.ts";
 import { repairRecord } from "../records/repair.ts";
 import { annotationText } from "../rules/holds.ts";
+import { hasForeignCordon } from "../rules/out-for-repair.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases, type ScalingSources } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
@@ -98,6 +100,7 @@ export async function readFacts(
       load: load?.nodes.get(machine.node),
       incident: incident?.state === "open" ? incident : undefined,
       hold: holdOf(machine, node),
+      foreignCordon: node && hasForeignCordon(node, site) ? (cordonRecord.in(seen, name) ?? {}) : undefined,
       run: runs?.find(waitsForPerson) ?? runs?.find((run) => acting.has(run.function)),
       phase: phaseOf(machine),
       left: marksLeft(node, entry, claims.get(token)?.value, site),

@@ -6,13 +6,11 @@ import {
   builtinTypeOf,
   type Claim,
   type GpuFault,
-  type Hold,
   type Incident,
   isRecovery,
   isRestarting,
   type LedgerEntry,
   leaveOffText,
-  type MachineGpus,
   manualFenceText,
   type Obligation,
   openFaults,
@@ -24,30 +22,27 @@ import {
 import { diagnose } from "../rules/diagnosis/diagnosis.ts";
 import type { HealthRecord, Symptoms } from "../rules/diagnosis/facts.ts";
 import { judgeFault, needsRepair } from "../rules/gpus/gpu-verdict.ts";
+import { outForRepairOf, type RepairFacts } from "../rules/out-for-repair.ts";
 import type { OutOfReach } from "../rules/recovery/preconditions.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
-export interface MachineFacts extends Pick<Symptoms, "baseline" | "isAttested" | "repairs" | "hasTalos"> {
+export interface MachineFacts extends RepairFacts, Pick<Symptoms, "baseline" | "isAttested" | "repairs" | "hasTalos"> {
   readonly now: number;
   readonly machine: Machine;
-  readonly entry: LedgerEntry;
   /** The last reading, corrected by `latestPower`. */
   readonly power: PowerSeen | undefined;
   /** A power state that was just read, or that an operator attests. It takes priority over `power`. */
   readonly asked: MachineStatus["power"] | undefined;
   readonly cluster: "answers" | "silent" | "none";
-  readonly node: NodeView | undefined;
   readonly load: NodeLoad | undefined;
   /** The machine's incident, if it is open. */
   readonly incident: Incident | undefined;
-  readonly hold: Pick<Hold, "by" | "reason"> | undefined;
   /** The open run that waits for an operator, or else an open run whose function can act. */
   readonly run: RunSummary | undefined;
   /** The machine's state for scaling; absent unless a run is changing its power or a wake is planned. */
   readonly phase: MachineState | undefined;
   readonly left: readonly Mark[];
-  readonly gpus: MachineGpus | undefined;
   /** The stored record of the machine's health problems. */
   readonly health?: HealthRecord | undefined;
   readonly outOfReach?: OutOfReach | undefined;
@@ -63,8 +58,12 @@ export function statusOf(facts: MachineFacts): MachineStatus {
   for (const { holds, state } of ranked) if (holds(facts, seen)) states.push(state);
   const status = { state: states[0] ?? "unknown", states, power, node: seen.node, left: facts.left.map(({ kind }) => kind) };
   const diagnosis = facts.health?.trouble && shouldServe(facts) ? diagnose(symptomsOf(facts)) : undefined;
-  return diagnosis ? { ...status, diagnosis } : status;
+  const outForRepair = outForRepairOf(facts);
+  return { ...status, ...(diagnosis && { diagnosis }), ...(outForRepair && { outForRepair }) };
 }
+
+/** Whether the Node is Ready, and has no lasting fault. */
+export const isHealthy = ({ diagnosis, node }: MachineStatus): boolean => node === "ready" && !diagnosis?.lasting;
 
 /** Whether the machine is expected to serve: it is neither meant to be off nor asleep. */
 export const shouldServe = (facts: MachineFacts): boolean => facts.entry.want !== "off" && !sleeps(facts);

@@ -52,6 +52,12 @@ export type OffKind = "asleep" | "off";
 /** A tuple, because a machine may sleep hundreds of times in 90 days. */
 export type OffPeriod = readonly [from: number, to: number, kind: OffKind, savedWh: number | null];
 
+/** A repair is unplanned after a quarantine or a GPU fault, and planned under a hold or a cordon. */
+export type RepairKind = "planned" | "unplanned";
+
+/** A period in which a machine was out for repair, and could not take its pods. It may overlap outages and off periods. */
+export type RepairPeriod = readonly [from: number, to: number, kind: RepairKind];
+
 /** What the outage log stores about a machine besides its outages. */
 export interface MachineLog {
   readonly machine: string;
@@ -68,6 +74,8 @@ export interface MachineLog {
   readonly upgradedAt?: Partial<Record<keyof NodeVersions, number>> | undefined;
   readonly off?: { readonly since: number; readonly kind: OffKind } | undefined;
   readonly offPeriods?: readonly OffPeriod[] | undefined;
+  readonly repair?: { readonly since: number; readonly kind: RepairKind } | undefined;
+  readonly repairPeriods?: readonly RepairPeriod[] | undefined;
   /** When an operator last cleared the machine's outages. Earlier outages do not count toward patterns. */
   readonly clearedAt?: number | undefined;
 }

@@ -75,7 +75,7 @@ export async function planRollout(
   if (unfit.size > 0) {
     const reasons = new Set(machines.flatMap(({ name }) => unfit.get(name) ?? []));
     throw new RefusedError(`the rollout cannot start: ${abridged([...reasons], maxReasons, "; ")}`, {
-      hint: "Fix this, or skip the machine with `lightsout hold`",
+      hint: "Fix this, or skip the machine with `lightsout hold <machine> --for 1d --reason <text>`",
     });
   }
   const all = <Is extends MachinePlan["is"]>(is: Is) =>

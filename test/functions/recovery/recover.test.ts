@@ -104,7 +104,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
       why: "4 of them share switch:a, which has 5 machines",
       machines: rack.slice(0, 4),
       down: true,
-      commands: ["lightsout recover", "lightsout recover gpu-01", 'lightsout hold gpu-01 --reason "out of service"'],
+      commands: ["lightsout recover", "lightsout recover gpu-01", 'lightsout hold gpu-01 --for 1d --reason "out of service"'],
       since: expect.any(String),
     },
   ]);

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { QuestionCard, QuestionEvidence, RunDetails } from "../../../operator/port.ts";
+import type { Board, QuestionCard, QuestionEvidence, RunDetails } from "../../../operator/port.ts";
 import { call, me, messageOf, path, useRead } from "../api.ts";
 import { isLive, mayAct, refreshCount } from "../live.ts";
 import { orders } from "../orders.ts";
@@ -37,6 +37,9 @@ export function useQuestion(questions: readonly QuestionCard[]): Shown | undefin
   }, [isLast]);
   return card && { card, next, isOpen: open !== undefined, others: questions.filter((one) => one !== open) };
 }
+
+/** The approval requests that need an answer now. */
+export const dueQuestions = (board: Board | undefined): QuestionCard[] => board?.questions.filter(({ canWait }) => !canWait) ?? [];
 
 /** The question as the sentence of a view. What follows its question mark goes below it, unless the box says the same. */
 export function sayQuestion({ card: { ask, because }, isOpen, others }: Shown, more = "", buttons?: View): View {

@@ -8,6 +8,7 @@ import { clearFilter, filterBox, noMatch } from "../parts/lines.ts";
 import { html, lampLegend, lamps, mark, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn } from "../parts/preview.ts";
+import { dueQuestions } from "../parts/question.ts";
 import { FleetMap, maxBlocks, stateNames, stateText } from "../parts/rack.ts";
 import { differs, programs, tally, versionMark } from "../parts/versions.ts";
 import { route, setQuery, toMachine } from "../route.ts";
@@ -29,7 +30,7 @@ const isIn = (tile: Tile, state: string) => state === "" || tile.state === state
 
 /** All machines, the worst first, to filter, select and act on. */
 export function Fleet({ board }: { board: Board }): View {
-  const { attention, machines, questions } = board;
+  const { attention, machines } = board;
   const [text = "", state = "", about = ""] = ["q", "state", "about"].map((name) => route.value.query.get(name) ?? "");
   const entry = attention.find(({ id }) => id === about);
   const { found, rows, shown } = useMemo(() => {
@@ -40,7 +41,7 @@ export function Fleet({ board }: { board: Board }): View {
   }, [machines, text, state, about, entry]);
   const columns = useMemo(() => columnsOf(machines), [machines]);
   if (machines.length === 0) return noMachines;
-  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to pending approvals</a>`;
+  const answer = dueQuestions(board).length > 0 && html`<a class="btn btn-lamp" href="#/">Go to pending approvals</a>`;
   const ofGroup = found.length > 0 && groupOrders(text);
   const [needed, optional] = ofGroup || !mayAct.value ? [] : poolUpgrades(found);
   return html`<div class="fleet">

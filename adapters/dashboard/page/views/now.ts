@@ -10,15 +10,17 @@ import { freezeEntry, freezeTexts } from "../parts/freeze.ts";
 import { attentionLine, isDrift, isVersionDrift, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
 import { html, lampLegend, type Mark, mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
-import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
+import { dueQuestions, questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
 import { FleetMap, maxBlocks, rack, stateText } from "../parts/rack.ts";
 import { toMachine, toRun } from "../route.ts";
-import { byWhom, clock, count, energy, figure, joined, some, watts, when } from "../words.ts";
+import { byWhom, clock, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
 
 /** What a site without machines shows. */
 export const noMachines = say("look", "No machines yet.", html`Add the first: <code>lightsout init</code>`);
 
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
+
+const isAway = ({ outForRepair }: Tile): boolean => outForRepair?.serving === false;
 
 /** Names the machines that are down, or counts them if there are more than three. */
 function downText(machines: readonly Tile[]): string | undefined {
@@ -29,7 +31,9 @@ function downText(machines: readonly Tile[]): string | undefined {
 }
 
 /** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
-function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
+function headline(board: Board): [Mark, string] {
+  const { attention, capacity, frozen, machines, runs, troubles } = board;
+  const questions = dueQuestions(board);
   if (isOld()) return ["unknown", `No data since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
@@ -37,21 +41,22 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
   };
   const due = attention.filter(({ id, severity }) => severity !== "news" && id !== freezeEntry);
   const entry = due.find((one) => !isDrift(one));
-  const run = runs.find(({ open }) => open);
+  const run = runs.find(({ open, status }) => open && status !== "asking");
   const sentences: [Mark, string | false | null | undefined][] = [
     ["lost", downText(machines)],
     [entry ? markOfEntry(entry) : "fault", entry?.what],
     ["ask", questions.length > 0 && `${count(questions.length, "request is", "requests are")} waiting for approval.`],
     ["fault", troubles.store && "Lightsout cannot act without its store."],
     ["unknown", troubles.cluster && "Lightsout cannot reach the cluster."],
-    ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
+    ["fault", are((tile) => tile.state === "fault" && !isAway(tile), "has a fault", "have a fault")],
     ["held", are(({ trouble }) => trouble, "is held, and has a fault", "are held, and have a fault")],
     ["freeze", frozen && "Everything is frozen."],
     ["fault", capacity.pools.length > 0 && capacity.halted && "Scaling is paused."],
     ["work", run && `${run.says}.`],
     ["unknown", are(({ state }) => state === "unknown", "is in an unknown state", "are in an unknown state")],
-    ["unknown", are(({ unprotected }) => unprotected, "may not be recovered if it hangs", "may not be recovered if they hang")],
+    ["unknown", are((tile) => tile.unprotected && !isAway(tile), "may not be recovered if it hangs", "may not be recovered if they hang")],
     ["look", unprotectedText(machines)],
+    ["held", are(isAway, "is out for repair", "are out for repair")],
     ["differs", due.find(isDrift)?.what],
     ["differs", are(({ versions }) => versions.drift, "does not run its declared version", "do not run their declared versions")],
   ];
@@ -74,13 +79,15 @@ function fleetSummary({ attention, common, down, machines }: Board): string {
   if (cause && down.length > 0) return `${cause.what}.`;
   const shared = common.map(({ lost, of, what }) => `${lost} failed machines share ${what} (${figure(of)} machines in total).`);
   // A machine with a faulty BMC or an open question is up all the same.
-  const byState = Object.groupBy(machines, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
+  const { away = [], others = [] } = Object.groupBy(machines, (tile) => (isAway(tile) && tile.state !== "held" ? "away" : "others"));
+  const byState = Object.groupBy(others, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
   const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
   const parts = [
     part("ready", "machine is up", "machines are up"),
     part("asleep", "is asleep", "are asleep"),
     part("off", "is off", "are off"),
     part("held", "is held", "are held"),
+    away.length > 0 && count(away.length, "is out for repair", "are out for repair"),
   ];
   return shared.join(" ") || (joined(parts) && `${joined(parts)}.`);
 }
@@ -112,8 +119,8 @@ const maxLines = 8;
 
 /** The first view: whether anything needs a person, what comes, and what was done. */
 export function Now({ board }: { board: Board }): View {
-  const { attention, down, holds, machines, next, questions, runs } = board;
-  const shown = useQuestion(questions);
+  const { attention, down, holds, machines, next, runs } = board;
+  const shown = useQuestion(dueQuestions(board));
   // A card takes the place of its machine's problem and run in the lists.
   const onCards = new Set(down.flatMap(({ machine, problem }) => [problem, tiles.value.get(machine)?.run]));
   const { news = [], due = [] } = Object.groupBy(
@@ -134,7 +141,9 @@ export function Now({ board }: { board: Board }): View {
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
   const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
   const named = new Set([...due.flatMap((entry) => entry.machines), ...down.map(({ machine }) => machine)]);
-  const faulty = machines.filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id));
+  const faulty = machines
+    .filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id))
+    .filter((tile) => !isAway(tile));
   // A problem's cause is given once, in its entry. The headline and the machine's past runs do not repeat it.
   const pastLine = (run: Board["runs"][number]): Line => ({ ...runLine(run), ...(named.has(run.key) && { below: undefined }) });
   return html`${leading ? sayQuestion(leading, more) : sayProblems(board, due) || sayState(board, more)}
@@ -144,12 +153,13 @@ export function Now({ board }: { board: Board }): View {
         ${shown && html`<div class=${leading ? "" : "ask-below"}>${!leading && askText(shown.card)}${questionBox(shown)}</div>`}
         ${lines("Needs attention", needs)}
         ${firstLines("Faults", faulty, faultLine, "#/machines")}
+        ${repairList(machines)}
         ${firstLines("Version drift", unreportedDrift(board), driftLine, "#/machines?q=declared")}
         ${firstLines("In progress", working, runLine, "#/runs")}
         ${lines("Upcoming", next.map(nextLine))}
         ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
-        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "look" || is === "differs" ? drillLines(machines) : [])])}
+        ${lines("Not urgent", [...news.filter((entry) => !isInRepairList(entry)).map(attentionLine), ...(is === "check" || is === "look" || is === "differs" ? drillLines(machines) : [])])}
       </div>
       <div>
         ${fleet(machines)}
@@ -163,6 +173,34 @@ export function Now({ board }: { board: Board }): View {
 function firstLines<Item>(title: string, items: readonly Item[], lineOf: (item: Item) => Line, all: string): View {
   const link = items.length > maxLines && html`<a class="to" href=${all}>${figure(items.length)} in total</a>`;
   return lines(title, items.slice(0, maxLines).map(lineOf), link);
+}
+
+/** A hold on a pool can put thousands of machines out for repair. */
+const maxRepairs = 30;
+
+const isInRepairList = ({ down, kind, outForRepair }: Board["attention"][number]): boolean =>
+  Boolean(outForRepair && down) || kind === "foreign-cordon";
+
+/** The machines that are out for repair: those that do not serve first, then the oldest. */
+function repairList(machines: readonly Tile[]): View {
+  const all = machines.flatMap((tile) => (tile.outForRepair ? { tile, ...tile.outForRepair } : []));
+  all.sort((a, b) => Number(a.serving) - Number(b.serving) || (a.since ?? "").localeCompare(b.since ?? ""));
+  const shown = all.slice(0, maxRepairs).map(
+    ({ serving, since, text, tile }): Line => ({
+      key: tile.id,
+      is: "held",
+      subject: tile.id,
+      what: text,
+      to: toMachine(tile.id),
+      below: joined([
+        since && `for ${span(now.value - Date.parse(since))}`,
+        serving && "still serving",
+        tile.lamps[2] === "bad" && "down",
+        tile.state === "ask" && "a request is open",
+      ]),
+    }),
+  );
+  return lines("Out for repair", shown, count(all.length, "machine"));
 }
 
 function fleet(machines: readonly Tile[]): View {

@@ -71,19 +71,21 @@ function figures({ total }: OutageReport): View {
     html`<div><dt class="quiet">${label}</dt><dd class="big">${value}</dd><dd class="small faint">${note}</dd></div>`;
   const durations = (label: string, some: DurationSummary | undefined): View =>
     item(label, some ? span(some.medianMs) : "–", some && `median; longest ${span(some.maxMs)}`);
-  const { asleepMs, endedWithoutPerson, savedKWh, unplannedOutages, waitingMs } = total;
+  const { asleepMs, endedWithoutPerson, gpuHoursLost = 0, outForRepairMs = 0, savedKWh, unplannedOutages, waitingMs } = total;
   return html`<dl class="report-figures">
     ${durations("Time to recover", total.timeToRecover)}${durations("Time to free pods", total.timeToFreePods)}
     ${item("Waiting for an operator", span(waitingMs), unplannedOutages > 0 && `${endedWithoutPerson} of ${unplannedOutages} ended without an operator`)}
     ${item("Saved by sleep", savedKWh === undefined ? "–" : energy(savedKWh), asleepMs > 0 && `${span(asleepMs)} asleep`)}
+    ${outForRepairMs > 0 && item("Out for repair", span(outForRepairMs), "summed over the machines")}
+    ${gpuHoursLost > 0 && item("GPU-hours lost", figure(gpuHoursLost, 1), "in outages and repairs")}
   </dl>`;
 }
 
 /** Each state has its own shape, so that none depends on colour. */
 const bars = {
   up: { label: "Up", y: 8, height: 8 },
-  unplanned: { label: "Unplanned outage", y: 0, height: 24 },
-  planned: { label: "Planned outage", y: 8, height: 16 },
+  unplanned: { label: "Unplanned downtime", y: 0, height: 24 },
+  planned: { label: "Planned downtime", y: 8, height: 16 },
   asleep: { label: "Asleep or off", y: 14, height: 2 },
   off: { label: "Off", y: 14, height: 2 },
   unknown: { label: "Unknown", y: 0, height: 0 },

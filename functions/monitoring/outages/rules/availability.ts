@@ -1,8 +1,9 @@
 import type { Availability, DurationSummary, OutageReport } from "#adapters/operator/port.ts";
 import { outageCauseText } from "#adapters/operator/port.ts";
-import type { MachineLog, OffPeriod, OutageRecord, Span } from "../../../shared/rules/outage.ts";
+import { hourMs } from "#events";
+import type { MachineLog, OffPeriod, OutageRecord, RepairKind, RepairPeriod, Span } from "../../../shared/rules/outage.ts";
 import { partsOf, podsFreedMs, recoveryMs, waitedMs } from "./durations.ts";
-import { clip, lengthOf } from "./spans.ts";
+import { clip, lengthOf, mergeSpans, withoutSpans } from "./spans.ts";
 
 /** The period of a report. */
 export interface Period {
@@ -18,13 +19,24 @@ export interface MachineHistory {
   readonly log: MachineLog | undefined;
   readonly outages: readonly OutageRecord[];
   readonly offPeriods: readonly OffPeriod[];
+  readonly repairPeriods?: readonly RepairPeriod[] | undefined;
+  readonly gpus?: number;
 }
 
 const spanOf = ({ end = Number.POSITIVE_INFINITY, start }: OutageRecord): Span => [start, end];
+const bounds = ([from, to]: OffPeriod | RepairPeriod): Span => [from, to];
 
 /** The part of the period for which the machine has a log. */
 export const loggedSpan = ({ log }: MachineHistory, { span }: Period): Span =>
   clip([log?.since ?? span[1], log?.removedAt ?? span[1]], span);
+
+/** When the machine was out for repair although it ran. That is downtime, but no outage. */
+export function runningRepairs({ offPeriods, outages, repairPeriods = [] }: MachineHistory, kind: RepairKind): Span[] {
+  const periods = mergeSpans(repairPeriods.filter((one) => one[2] === kind).map(bounds));
+  if (periods.length === 0) return [];
+  const down = mergeSpans([...outages.map(spanOf), ...offPeriods.map(bounds)]);
+  return periods.flatMap((one) => withoutSpans(one, down));
+}
 
 /** If a machine was down before and after a gap in observation of at most this length, it counts as down during the gap. */
 const bridgedMs = 15 * 60_000;
@@ -48,10 +60,11 @@ function summarise(values: readonly number[]): DurationSummary | undefined {
 export function availabilityOf(histories: readonly MachineHistory[], period: Period): Availability {
   const { observedMs, span } = period;
   const times = { unplannedMs: 0, plannedMs: 0, asleepMs: 0, offMs: 0 };
-  const sums = { unknownMs: 0, waitingMs: 0, unplannedOutages: 0, plannedOutages: 0, endedWithoutPerson: 0 };
+  const sums = { unknownMs: 0, outForRepairMs: 0, waitingMs: 0, unplannedOutages: 0, plannedOutages: 0, endedWithoutPerson: 0 };
   const recoveries: number[] = [];
   const releases: number[] = [];
   let knownMs = 0;
+  let gpuMs: number | undefined;
   let savedWh: number | undefined;
 
   function addOutage(outage: OutageRecord, logged: Span): void {
@@ -73,11 +86,26 @@ export function availabilityOf(histories: readonly MachineHistory[], period: Per
     if (release !== undefined) releases.push(release);
   }
 
+  function addDowntime(history: MachineHistory, logged: Span): void {
+    const { gpus = 0, offPeriods, outages, repairPeriods = [] } = history;
+    const measure = (spans: readonly Span[]): number => spans.reduce((sum, one) => sum + observedMs(clip(one, logged)), 0);
+    const before = times.plannedMs + times.unplannedMs;
+    for (const outage of outages) addOutage(outage, logged);
+    times.plannedMs += measure(runningRepairs(history, "planned"));
+    times.unplannedMs += measure(runningRepairs(history, "unplanned"));
+    const repairs = mergeSpans(repairPeriods.map(bounds));
+    sums.outForRepairMs += measure(repairs);
+    if (gpus === 0) return;
+    const off = repairs.length > 0 ? mergeSpans(offPeriods.map(bounds)) : [];
+    const offForRepairMs = measure(repairs) - measure(repairs.flatMap((one) => withoutSpans(one, off)));
+    gpuMs = (gpuMs ?? 0) + gpus * (times.plannedMs + times.unplannedMs - before + offForRepairMs);
+  }
+
   for (const history of histories) {
     const logged = loggedSpan(history, period);
     knownMs += observedMs(logged);
     sums.unknownMs += lengthOf([span[0], logged[1]]) - observedMs(logged);
-    for (const outage of history.outages) addOutage(outage, logged);
+    addDowntime(history, logged);
     for (const [from, to, kind, wattHours] of history.offPeriods) {
       const ms = observedMs(clip([from, to], logged));
       times[kind === "asleep" ? "asleepMs" : "offMs"] += ms;
@@ -90,6 +118,7 @@ export function availabilityOf(histories: readonly MachineHistory[], period: Per
     upMs,
     ...times,
     ...sums,
+    gpuHoursLost: gpuMs === undefined ? undefined : Math.round((gpuMs / hourMs) * 10) / 10,
     timeToRecover: summarise(recoveries),
     timeToFreePods: summarise(releases),
     savedKWh: savedWh === undefined ? undefined : Math.round(savedWh) / 1000,

@@ -1,11 +1,19 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { NodeVersions } from "#adapters/operator/port.ts";
 import { dayMs, isAsleep, type LedgerEntry } from "#events";
-import { type MachineLog, type OffKind, type OffPeriod, retentionMs } from "../../../shared/rules/outage.ts";
+import {
+  type MachineLog,
+  type OffKind,
+  type OffPeriod,
+  type RepairKind,
+  type RepairPeriod,
+  retentionMs,
+} from "../../../shared/rules/outage.ts";
 
 /** Limits for one machine. Beyond them, its oldest history is deleted and becomes unknown time. */
 export const maxOutages = 1000;
 const maxOffPeriods = 2000;
+const maxRepairPeriods = 1000;
 
 const newVersionMs = 7 * dayMs;
 const parts = ["os", "kubelet"] as const;
@@ -33,6 +41,18 @@ export function withNode(log: MachineLog, node: NodeView | undefined, at: number
 /** The parts that were upgraded in the week before `at`. */
 export const newVersionsAt = ({ upgradedAt }: MachineLog, at: number): (keyof NodeVersions)[] =>
   parts.filter((part) => at - (upgradedAt?.[part] ?? Number.NEGATIVE_INFINITY) < newVersionMs);
+
+/** The machine's repair periods, with the current one ending at `now`. */
+export const repairPeriodsOf = ({ repair, repairPeriods = [] }: MachineLog, now: number): readonly RepairPeriod[] =>
+  repair ? [...repairPeriods, [repair.since, Math.max(repair.since, now), repair.kind]] : repairPeriods;
+
+/** Ends the machine's current repair period, and starts one of this kind. */
+export function withRepair(log: MachineLog, kind: RepairKind | undefined, at: number): MachineLog {
+  if (kind === log.repair?.kind) return log;
+  const all = repairPeriodsOf(log, at).filter(([, to]) => to > at - retentionMs);
+  const since = Math.max(log.since, all.at(-maxRepairPeriods - 1)?.[1] ?? 0);
+  return { ...log, since, repair: kind && { since: at, kind }, repairPeriods: all.slice(-maxRepairPeriods) };
+}
 
 /** Ends the machine's current off period. */
 export function withOffEnded({ off, ...log }: MachineLog, at: number, savedWh: number | undefined): MachineLog {

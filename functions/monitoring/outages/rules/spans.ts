@@ -22,6 +22,13 @@ export function mergeSpans(spans: readonly Span[]): Span[] {
   return merged;
 }
 
+/** The parts of a span that lie outside the holes. The holes must be merged. */
+export function withoutSpans([from, to]: Span, holes: readonly Span[]): Span[] {
+  const inside = holes.filter(([start, end]) => end > from && start < to);
+  const starts = [from, ...inside.map(([, end]) => end)];
+  return starts.map((start, index): Span => [start, inside[index]?.[0] ?? to]).filter(lengthOf);
+}
+
 /** Adds a span in which the cluster was watched. */
 export function withWatched(known: Coverage | undefined, [from, to]: Span): Coverage {
   if (!known) return { since: from, until: to, gaps: [] };

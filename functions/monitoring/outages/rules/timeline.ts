@@ -1,6 +1,6 @@
 import type { TimelineSegment } from "#adapters/operator/port.ts";
-import type { Span } from "../../../shared/rules/outage.ts";
-import { loggedSpan, type MachineHistory, type Period } from "./availability.ts";
+import type { RepairKind, Span } from "../../../shared/rules/outage.ts";
+import { loggedSpan, type MachineHistory, type Period, runningRepairs } from "./availability.ts";
 import { partsOf } from "./durations.ts";
 import { clip, lengthOf } from "./spans.ts";
 
@@ -14,6 +14,10 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
   const off = (state: string): Span[] => history.offPeriods.filter(([, , kind]) => kind === state).map(([from, to]) => [from, to]);
   const parts = history.outages.map(partsOf);
   const down = (kind: "planned" | "unplanned"): Span[] => parts.map((part) => clip(part[kind], span)).filter(lengthOf);
+  const repairs = (kind: RepairKind): Span[] =>
+    runningRepairs(history, kind)
+      .map((one) => clip(one, [first, last]))
+      .filter(lengthOf);
   const unknown: Span[] = [[span[0], first], ...gaps, [last, span[1]]];
 
   function segments(state: TimelineSegment["state"], spans: readonly Span[]): TimelineSegment[] {
@@ -29,6 +33,8 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
   return [
     ...segments("asleep", off("asleep")),
     ...segments("off", off("off")),
+    ...segments("planned", repairs("planned")),
+    ...segments("unplanned", repairs("unplanned")),
     ...segments("unknown", unknown.filter(lengthOf)),
     ...segments("planned", down("planned")),
     ...segments("unplanned", down("unplanned")),

@@ -37,7 +37,7 @@ export async function planDrills({ confirm, forceOff, machines }: Wanted, ports:
     if (!facts.mains) return void planned.set(machine, { machine, ...forced });
     await requireOutlets(machine, ports, signal).catch((error: unknown) => {
       throw new RefusedError(`Cannot start the drills because of the outlets of ${machine}: ${explain(error)}`, {
-        hint: `Fix this, or skip the machine: lightsout hold ${machine} --reason "its outlets do not answer"`,
+        hint: `Fix this, or skip the machine: lightsout hold ${machine} --for 1d --reason "its outlets do not answer"`,
       });
     });
     const outlets = await outletIds(machine, ports, signal);
