@@ -124,7 +124,10 @@ async function withStartInSilence(
 ): Promise<Life | undefined> {
   if (!life?.visit || life.visit.startedAt !== undefined || life.mark.power !== "on" || searched.has(seen)) return life;
   searched.add(seen);
-  const hasStarted = Date.parse(seen.lastReset ?? "") > life.visit.since || (await hasNewBootSignal(machine, ports));
+  const { since } = life.visit;
+  // A boot signal that moved before the visit, as after a panic, counts again only with a newer sign of a start.
+  const hasMovedBefore = life.mark.signalMoved && Object.values(life.streaks ?? {}).every(({ at }) => at < since);
+  const hasStarted = Date.parse(seen.lastReset ?? "") > since || (!hasMovedBefore && (await hasNewBootSignal(machine, ports)));
   return hasStarted ? await ports.history.noteLife(machine, {}, life.graceMs, "start") : life;
 }
 
