@@ -77,9 +77,7 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
 
 type Choice = ReturnType<typeof createChoice>;
 
-/**
- * The machines that a plan has chosen so far. `wake` adds a machine that may be woken within the power caps, and returns whether it did.
- */
+/** The machines that a plan has chosen so far. `wake` adds a machine if the power caps allow it, and returns whether it did. */
 function createChoice(fleet: Fleet, policy: Planning["policy"], only: string | undefined) {
   const { demands, now } = fleet;
   const members = [...fleet.members.values()];

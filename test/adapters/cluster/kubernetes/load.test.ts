@@ -69,7 +69,7 @@ test("only pods that a new Node would help are pending", () => {
     pod("new", {}, {}, { conditions: [] }),
     pod("without-claim", claims),
   );
-  expect(pending).toMatchObject([{ name: "default/waits", delayMs: 90_000 }]);
+  expect(pending).toMatchObject([{ name: "default/waits", delayMs: 90_000, priority: -10 }]);
 });
 
 test("successive Jobs of a CronJob are one workload with one shape", () => {
