@@ -8,6 +8,7 @@ import driftRepair from "./drift/drift-repair.ts";
 import firmwareRollout from "./firmware/firmware-rollout.ts";
 import firmwareUpdate from "./firmware/firmware-update.ts";
 import gpuDismiss from "./gpus/gpu-dismiss.ts";
+import gpuEvict from "./gpus/gpu-evict.ts";
 import gpuFault from "./gpus/gpu-fault.ts";
 import gpuRelease from "./gpus/gpu-release.ts";
 import gpuRepair from "./gpus/gpu-repair.ts";
@@ -107,5 +108,6 @@ export const builtinFunctions: readonly FunctionSpec[] = [
   csrApprover,
   gpuFault,
   gpuDismiss,
+  gpuEvict,
   baselineAccept,
 ];

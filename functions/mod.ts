@@ -52,7 +52,7 @@ export {
   driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, drillsRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, evictedNodeReturned,
   fencedNodeBooted, firmwareRolloutRequested, firmwareUpdateRequested, freezeReleased, freezeRequested,functionPaused, functionResumed,
-  gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, 
+  gpuFault, gpuFaultsDismissed, gpuPodsCrashed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, 
   hypervisorLost,installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, nodeSilent, offAttested, peakCorrected,

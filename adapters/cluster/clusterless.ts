@@ -23,6 +23,7 @@ export const clusterless: Cluster = {
   podsWithOwners: async () => [],
   missingForOwners: async () => [],
   evict: noCluster,
+  workloadSizes: async () => new Map(),
   replicas: async () => new Map(),
   podsAndReplicas: async () => ({ pods: [], replicas: [] }),
   replicaStates: async () => [],

@@ -49,6 +49,8 @@ export interface Cluster {
     signal?: AbortSignal,
     only?: { readonly readyWithout: string },
   ): Promise<ReadonlyMap<string, number>>;
+  /** The number of machines that each workload needs. Unscheduled pods count as if they were packed like the workload's other pods. */
+  workloadSizes(workloads: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>>;
   /** The replicas in a namespace. */
   replicaStates(namespace: string, signal?: AbortSignal): Promise<readonly Replica[]>;
   /** A machine's pods and the replicas among them, from one request. Like `podsWithOwners`, it reads no persistent volumes. */
@@ -346,6 +348,8 @@ export interface PodView {
   readonly hostPath?: true;
   /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */
   readonly risk?: "gpu" | "privileged" | "pinned";
+  /** A container that uses a GPU has failed, and has not been ready since. */
+  readonly gpuCrashed?: true;
   readonly toleratesOutOfService: boolean;
 }
 
@@ -368,6 +372,18 @@ export interface OwnedPod extends PodView, PodIdentity {
 
 /** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */
 export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && (phase === "Succeeded" || phase === "Failed");
+
+const keptFor = {
+  unmanaged: "irreplaceable: no controller would start it again",
+  "local-volume": "irreplaceable: it has a volume on this machine",
+  pet: "irreplaceable: marked lightsout.dev/pet=true",
+} as const;
+
+/** Why no drain evicts this pod, if none does. */
+export function whyKept({ irreplaceable, notSafeToEvict }: PodView): string | undefined {
+  if (irreplaceable) return keptFor[irreplaceable];
+  return notSafeToEvict ? "marked cluster-autoscaler.kubernetes.io/safe-to-evict=false" : undefined;
+}
 
 /** How long a drain may take, and the callback for its progress. */
 export interface DrainRequest {

@@ -110,6 +110,8 @@ export interface GpuFaults {
   readonly lemon: Rate;
 }
 
+export const gpuFaultDefaults: Omit<GpuFaults, "upTo"> = { wait: "30m", soak: "10m", lemon: "3/30d" };
+
 /** A pool, a rack, or the part of a pool that stands in a rack. Without either, it is the whole site. */
 interface Group {
   readonly pool?: string | undefined;

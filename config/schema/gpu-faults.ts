@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { GpuFaults } from "#adapters/inventory/port.ts";
+import { type GpuFaults, gpuFaultDefaults } from "#adapters/inventory/port.ts";
 import { duration, limit } from "#adapters/quantities.ts";
 import { choice, flag, like, Refused, section, value } from "#adapters/values.ts";
 import { present } from "#events";
@@ -24,7 +24,7 @@ export const gpuFaults = z
 /** Merges the levels key by key, the most specific last. `undefined` for a machine whose faults are only reported. */
 export function mergeGpuFaults(...written: readonly (z.output<typeof gpuFaults> | undefined)[]): GpuFaults | undefined {
   const merged: z.output<typeof gpuFaults> = Object.assign({}, ...written.map((level) => present(level ?? {})));
-  const { upTo = "report", wait = "30m", soak = "10m", lemon = "3/30d" } = merged;
+  const { upTo = "report", wait = gpuFaultDefaults.wait, soak = gpuFaultDefaults.soak, lemon = gpuFaultDefaults.lemon } = merged;
   return upTo === "report" ? undefined : { upTo, wait, soak, lemon };
 }
 

@@ -28,6 +28,12 @@ export const gpuRepairDue = defineEvent("gpu-repair-due", {
   key: (data) => data.machine,
 });
 
+/** GPU pods have crashed on a machine with a faulty GPU, and may be evicted. `uids` identifies the pods. */
+export const gpuPodsCrashed = defineEvent("gpu-pods-crashed", {
+  schema: z.strictObject({ machine, uids: z.array(z.string()) }),
+  key: (data) => data.machine,
+});
+
 /** Repair the faulty GPUs of a machine, even during a mass failure or when the budget is exhausted. */
 export const gpuRepairRequested = defineEvent("gpu-repair-requested", {
   origin: "operator",

@@ -10,7 +10,15 @@ export {
   etcdSnapshotTaken,
   quorumLost,
 } from "./cluster.ts";
-export { gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu.ts";
+export {
+  gpuFault,
+  gpuFaultsDismissed,
+  gpuPodsCrashed,
+  gpuReleaseRequested,
+  gpuRepairDue,
+  gpuRepairRequested,
+  rebootLabelled,
+} from "./gpu.ts";
 export {
   bootRefused,
   driftCheckRequested,

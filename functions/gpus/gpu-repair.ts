@@ -14,6 +14,7 @@ import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { keepGpuPodsOff, waitForJobs } from "./steps/gpu-pods.ts";
 import {
   askToCutMains,
+  askToRepeat,
   conclude,
   examine,
   examineAgain,
@@ -65,12 +66,13 @@ export default defineRunbook(
     if (found.next === "nothing") return conclude(repair, found, step, ports);
     const examined = await blockPodsAndExamine(repair, found, step, ports);
     if (!examined) return "it restarted again, so the next repair verifies its GPUs";
-    const state = await cordonWhenJobsEnd(repair, found, examined, step, ports);
+    const agreed = await agreeOnRepeat(repair, found, examined, step, ports);
+    const state = await cordonWhenJobsEnd(agreed.repair, found, agreed.state, step, ports);
     if (needsRestart(state)) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
     }
-    const outcome = await restartLevelByLevel(repair, found, state, step, ports);
+    const outcome = await restartLevelByLevel(agreed.repair, found, state, step, ports);
     return conclude(repair, outcome, step, ports);
   },
 );
@@ -106,6 +108,21 @@ async function blockPodsAndExamine(repair: Repair, found: GpuDecision, step: Ste
   }
 }
 
+/** Asks before a restart is repeated. That comes before the drain, so healthy pods keep running if the operator declines. */
+async function agreeOnRepeat(
+  repair: Repair,
+  found: GpuDecision,
+  state: State,
+  step: Step,
+  ports: Ports,
+): Promise<{ readonly repair: Repair; readonly state: State }> {
+  if (state.next !== "ask") return { repair, state };
+  const answer = await askToRepeat(repair.machine, state, step, ports);
+  if (answer === "no") return { repair, state: { ...state, next: "set-aside", why: `${state.why}, and another restart was not approved` } };
+  const agreed = { ...repair, mayRepeat: answer === "yes" };
+  return { repair: agreed, state: await examineAgain("after the answer", agreed, found, step, ports) };
+}
+
 /**
  * Waits for the running GPU jobs and cordons the machine, if it needs a restart. The wait can take days, in which the faults may end or
  * somebody may restart the machine, so the GPUs are examined again after each round. Returns the latest state.
@@ -115,8 +132,9 @@ async function cordonWhenJobsEnd(repair: Repair, found: GpuDecision, initial: St
   let state = initial;
   for (let round = 1, isCordoned = false; needsRestart(state) && !isCordoned; round += 1) {
     const roundStep = round === 1 ? step : prefixed(step, `round ${round}: `);
-    await waitForJobs(machine, repair.wait, roundStep, ports);
-    isCordoned = (await cordonUnless(machine, () => whyOutdated(machine, state, ports), roundStep, ports)) === null;
+    const whyNot = (): Promise<string | null> => whyOutdated(machine, state, ports);
+    await waitForJobs(machine, repair.wait, whyNot, roundStep, ports);
+    isCordoned = (await cordonUnless(machine, whyNot, roundStep, ports)) === null;
     state = await examineAgain("after the wait", repair, found, roundStep, ports);
   }
   return state;

@@ -4,6 +4,7 @@ import type { Ports } from "../shared/define/define.ts";
 import { readBoots } from "../shared/fleet/boots.ts";
 import { drillLapsed } from "../shared/fleet/drills.ts";
 import { createRestartedWithin } from "../shared/probes/restarted.ts";
+import { sizesOfSuspects } from "../shared/probes/workload-sizes.ts";
 import { apiOutageRecord, lastNodeRecord } from "../shared/records/control-plane.ts";
 import { repairsGpus } from "../shared/rules/gpus/gpu-repair.ts";
 import { withLateAsUnknown } from "../shared/rules/recovery/evidence.ts";
@@ -176,6 +177,7 @@ export function createGuards(
         clock,
         followLosses(runtime.store, now, (machine) => ports.inventory.has(machine) && isVm(ports.inventory.machine(machine))),
       ),
+      sizes: (workloads) => sizesOfSuspects(workloads, ports.cluster),
       replicas: (workloads) => ports.cluster.replicas(workloads),
       now,
     }),

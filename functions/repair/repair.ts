@@ -37,7 +37,8 @@ export default defineRunbook(
     cancelOn: nodeRetired,
     overtakenBy: nodeReady,
     question: (machine) => `${machine} is unhealthy. May Lightsout repair it?`,
-    timeout: "12h",
+    // The wait for GPU jobs can take a week.
+    timeout: "8d",
     usesSiteBudget: true,
     traits: {
       operation: "a repair",

@@ -7,6 +7,7 @@ import {
   type Owner,
   type Picture,
   type PodView,
+  workloadOf,
 } from "#adapters/cluster/port.ts";
 import { admit, BusyError, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeChecks } from "./checks.ts";
@@ -138,6 +139,12 @@ export function createFakeCluster(options: {
         .flatMap(({ pods }) => pods.filter(({ evicted }) => !evicted))
         .map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`);
       return new Map(workloads.map((workload) => [workload, running.filter((one) => one === workload).length]));
+    },
+    async workloadSizes(workloads) {
+      of(machines[0]?.name ?? "", "read pods");
+      const runs = (workload: string, { pods }: FakeMachine): boolean =>
+        pods.some((pod) => !pod.evicted && workloadOf(podView(pod)) === workload);
+      return new Map(workloads.map((workload) => [workload, machines.filter((machine) => runs(workload, machine)).length]));
     },
     async attachments(name, _, filter) {
       const machine = of(name, "read attachments");
@@ -292,5 +299,6 @@ const podView = (pod: FakePod): PodView => ({
   ...(pod.hasClaims && { hasClaims: true }),
   ...(pod.hostPath && { hostPath: true }),
   ...(pod.risk === undefined ? {} : { risk: pod.risk }),
+  ...(pod.risk === "gpu" && pod.notReady && { gpuCrashed: true }),
   toleratesOutOfService: pod.toleratesOutOfService ?? false,
 });

@@ -78,12 +78,14 @@ export function createFakeEvictions(
   restrictions: Pick<MachineRestrictions, "whyLeftAlone">,
 ): Evictions {
   const leases = new Map<string, string>();
+  const whyRestricted = async (machine: string): Promise<string | undefined> => {
+    const { trust } = inventory.machine(machine);
+    return trust === "auto" ? await restrictions.whyLeftAlone(machine) : `its trust is ${trust}`;
+  };
   return {
-    async obstacle(machine) {
-      const { evictAfter, trust } = inventory.machine(machine);
-      if (evictAfter === undefined) return "it has no evictAfter";
-      return trust === "auto" ? await restrictions.whyLeftAlone(machine) : `its trust is ${trust}`;
-    },
+    obstacle: async (machine) =>
+      inventory.machine(machine).evictAfter === undefined ? "it has no evictAfter" : await whyRestricted(machine),
+    obstacleForCrashed: whyRestricted,
     whyPodsStay,
     note: async (machine, lease) => void leases.set(machine, lease),
     async whyCordonStays(machine, node) {

@@ -205,7 +205,7 @@ export interface FakePod {
   readonly namespace?: string;
   readonly owner?: string;
   readonly daemonSet?: boolean;
-  /** The pod is not Ready although its Node is. */
+  /** The pod is not Ready although its Node is. A GPU pod then counts as crashed. */
   readonly notReady?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";

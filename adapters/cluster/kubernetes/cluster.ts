@@ -23,7 +23,7 @@ import { readObjects } from "./objects.ts";
 import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
-import { countReplicas, podView, readPets, readPods } from "./pods.ts";
+import { countReplicas, podView, readPets, readPods, readWorkloadSizes } from "./pods.ts";
 import { readPodsAndReplicas, readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
@@ -135,6 +135,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
     missingForOwners: (signal) => missingForOwners(client, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
+    workloadSizes: (workloads, signal) => readWorkloadSizes(access, workloads, signal),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     replicaStates: (namespace, signal) => readReplicas(access, namespace, signal),
     podsAndReplicas: (machine, signal) => readPodsAndReplicas(access, machine, signal),

@@ -1,5 +1,5 @@
 import { BusyError, type Clock, DeviceError, listed } from "#events";
-import { type DrainReport, type DrainRequest, hasEnded, type PodIdentity, type PodPreview, workloadOf } from "../port.ts";
+import { type DrainReport, type DrainRequest, hasEnded, type PodIdentity, type PodPreview, whyKept, workloadOf } from "../port.ts";
 import { budgetIn, describeBudget, type Refusing } from "./budgets.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -122,18 +122,6 @@ function whyNotGone({ finalizers, finished, graceSeconds }: PodRead): string {
   if (graceSeconds === 0 && finalizers.length > 0) return `still terminating; waiting for finalizers: ${finalizers.join(", ")}`;
   if (finished) return "still terminating; its containers have ended, but its node has not confirmed that its volumes are unmounted";
   return `still terminating; its termination grace period is ${graceSeconds}s and its node has not confirmed that it stopped`;
-}
-
-const keptFor = {
-  unmanaged: "irreplaceable: no controller would start it again",
-  "local-volume": "irreplaceable: it has a volume on this machine",
-  pet: "irreplaceable: marked lightsout.dev/pet=true",
-} as const;
-
-/** Why no drain evicts this pod, if none does. */
-function whyKept({ irreplaceable, notSafeToEvict }: PodRead): string | undefined {
-  if (irreplaceable) return keptFor[irreplaceable];
-  return notSafeToEvict ? "marked cluster-autoscaler.kubernetes.io/safe-to-evict=false" : undefined;
 }
 
 /**

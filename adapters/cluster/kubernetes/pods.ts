@@ -1,4 +1,5 @@
-import { type AttachmentFilter, isGpuResource, type PodView, workloadOf } from "../port.ts";
+import { type AttachmentFilter, type PodView, workloadOf } from "../port.ts";
+import { hasGpuCrash, hasGpuLimit } from "./gpu-crashes.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
 import { findLocalVolumes } from "./local-volumes.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -86,23 +87,44 @@ export async function listPodsIn(
 export const listVolumes = async ({ client }: NodeAccess, machine: string, signal?: AbortSignal): Promise<readonly unknown[]> =>
   (await client.list({ target: machine, signal, path: "/api/v1/persistentvolumes", operation: "list persistent volumes" })).items;
 
-/** Counts the pods of workloads, with one request for each namespace. With `withoutNode`, only Ready pods on other Nodes. */
+/** The pods of workloads that have not finished and are not being deleted, with one request for each namespace. */
+async function listPodsOf(
+  access: Pick<NodeAccess, "client">,
+  workloads: readonly string[],
+  signal?: AbortSignal,
+): Promise<[string, unknown[]][]> {
+  const found = new Map<string, unknown[]>(workloads.map((workload) => [workload, []]));
+  for (const namespace of new Set(workloads.map((workload) => workload.split("/", 1)[0] ?? ""))) {
+    for (const object of await listPodsIn(access, namespace, signal)) {
+      const pod = podRead(object, new Set());
+      if (pod && !pod.deleting && !pod.finished) found.get(workloadOf(pod))?.push(object);
+    }
+  }
+  return [...found];
+}
+
+/** Counts the pods of workloads. With `withoutNode`, only Ready pods on other Nodes. */
 export async function countReplicas(
-  { client }: Pick<NodeAccess, "client">,
+  access: Pick<NodeAccess, "client">,
   workloads: readonly string[],
   signal?: AbortSignal,
   withoutNode?: string,
 ): Promise<ReadonlyMap<string, number>> {
   const isWanted = (pod: unknown) => withoutNode === undefined || (field(pod, "spec", "nodeName") !== withoutNode && isReady(pod));
-  const counts = new Map(workloads.map((workload) => [workload, 0]));
-  for (const namespace of new Set(workloads.map((workload) => workload.split("/", 1)[0] ?? ""))) {
-    const listed = await listPodsIn({ client }, namespace, signal);
-    for (const pod of listed.filter(isWanted).flatMap((one) => podRead(one, new Set()) ?? [])) {
-      const count = counts.get(workloadOf(pod));
-      if (count !== undefined && !pod.deleting && !pod.finished) counts.set(workloadOf(pod), count + 1);
-    }
-  }
-  return counts;
+  return new Map((await listPodsOf(access, workloads, signal)).map(([workload, pods]) => [workload, pods.filter(isWanted).length]));
+}
+
+/** Implements `Cluster.workloadSizes`. */
+export async function readWorkloadSizes(
+  access: Pick<NodeAccess, "client">,
+  workloads: readonly string[],
+  signal?: AbortSignal,
+): Promise<ReadonlyMap<string, number>> {
+  const sizeOf = (pods: readonly unknown[]): number => {
+    const nodes = pods.flatMap((pod) => text(field(pod, "spec", "nodeName")) || []);
+    return nodes.length === 0 ? pods.length : Math.ceil((new Set(nodes).size * pods.length) / nodes.length);
+  };
+  return new Map((await listPodsOf(access, workloads, signal)).map(([workload, pods]) => [workload, sizeOf(pods)]));
 }
 
 /** Removes the fields that are not part of `PodView`. */
@@ -148,6 +170,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(ofMachine && { ofMachine }),
     ...(hasHostPath(pod) && { hostPath: true }),
     ...(risk === undefined ? {} : { risk }),
+    ...(risk === "gpu" && hasGpuCrash(pod) && { gpuCrashed: true }),
     toleratesOutOfService: items(field(pod, "spec", "tolerations")).some(coversOutOfService),
     uid: text(field(pod, "metadata", "uid")) ?? "",
     ...(deleting && { deleting }),
@@ -173,8 +196,7 @@ const hostname = "kubernetes.io/hostname";
 function riskOf(spec: unknown): PodView["risk"] {
   const containers = ["containers", "initContainers", "ephemeralContainers"].flatMap((kind) => items(field(spec, kind)));
   const claimed = items(field(spec, "resourceClaims")).length > 0;
-  const limits = containers.flatMap((one) => Object.entries(field(one, "resources", "limits") ?? {}));
-  if (claimed || limits.some(([name, amount]) => isGpuResource(name) && Number(amount) !== 0)) return "gpu";
+  if (claimed || containers.some(hasGpuLimit)) return "gpu";
   const inHost = ["hostNetwork", "hostPID", "hostIPC"].some((key) => field(spec, key) === true);
   const onHost = items(field(spec, "volumes")).some((volume) => field(volume, "hostPath") !== undefined);
   if (inHost || onHost || containers.some((one) => field(one, "securityContext", "privileged") === true)) return "privileged";

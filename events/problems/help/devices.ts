@@ -75,6 +75,14 @@ export const deviceHelp = {
       step("If the fault returns, print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
     ],
   },
+  "gpu-pods-stuck": {
+    meaning: "A GPU pod has crashed on a machine with a faulty GPU, and Lightsout cannot move it.",
+    causes: "The message gives each pod's reason, such as a disruption budget, a local volume, a pet, a hold or the machine's trust.",
+    steps: [
+      step("Check whether the machine is held, or its repair is waiting", "lightsout why <machine>"),
+      step("If the pod can run elsewhere, delete it", "kubectl -n <namespace> delete pod <pod>"),
+    ],
+  },
   "gpus-unread": {
     meaning: "Lightsout cannot read the machine's kernel log, so it cannot detect GPU faults there.",
     causes: "The Talos API is unreachable, or rejects the talosconfig.",

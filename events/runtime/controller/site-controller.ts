@@ -18,6 +18,7 @@ export const controllerSources = [
   "etcd",
   "evictions",
   "follow",
+  "gpu-pods",
   "gpus",
   "hypervisors",
   "late-leases",

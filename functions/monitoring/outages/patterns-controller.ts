@@ -1,6 +1,7 @@
 import { stableWorkload } from "#adapters/cluster/port.ts";
-import { type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext, type SiteController } from "#events";
+import { type ControllerContext, isSameJson, type Problem, type RuntimeContext, type SiteController } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
+import { sizesOfSuspects } from "../../shared/probes/workload-sizes.ts";
 import { coverageKey, patternsRecord, readOutageLog } from "../../shared/records/outages.ts";
 import type { OutageRecord } from "../../shared/rules/outage.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
@@ -16,18 +17,18 @@ export function outagePatternsController(
 ): SiteController {
   const { clock, picture, store } = runtime;
   let problems: Problem[] | undefined;
-  /** The number of pods of each workload. It is cached, because counting lists all pods in the workload's namespace. */
-  let podsByOwner = new Map<string, number>();
+  /** The number of machines of each workload. It is cached, because counting lists all pods in the workload's namespace. */
+  let sizeByOwner = new Map<string, number>();
 
-  async function countPods(counted: readonly OutageRecord[], signal: AbortSignal): Promise<Map<string, number>> {
+  async function readSizes(counted: readonly OutageRecord[], signal: AbortSignal): Promise<Map<string, number>> {
     const owners = sharedTraits("workload", counted).flatMap(
       ({ outages, subject }) => outages.at(-1)?.suspects.find((name) => stableWorkload(name) === subject) ?? [],
     );
-    const missing = owners.filter((name) => !podsByOwner.has(name));
-    const read = missing.length > 0 ? await cluster.replicas(missing, signal).catch(ignoreDeviceFailure) : undefined;
+    const missing = owners.filter((name) => !sizeByOwner.has(name));
+    const read = await sizesOfSuspects(missing, cluster, signal);
     const wanted = new Set(owners);
-    podsByOwner = new Map([...podsByOwner, ...(read ?? [])].filter(([name]) => wanted.has(name)));
-    return new Map([...podsByOwner].map(([name, pods]) => [stableWorkload(name), pods]));
+    sizeByOwner = new Map([...sizeByOwner, ...read].filter(([name]) => wanted.has(name)));
+    return new Map([...sizeByOwner].map(([name, size]) => [stableWorkload(name), size]));
   }
 
   return {
@@ -51,7 +52,7 @@ export function outagePatternsController(
       const isSettled = ({ end, start }: OutageRecord): boolean => end !== undefined || clock.now() - start > settleMs;
       const all = countedOutages(outages, machines, clock.now()).filter(({ machine }) => inventory.has(machine));
       const counted = all.filter(isSettled);
-      const patterns = findPatterns(counted, machines, await countPods(ownOutages(counted), signal));
+      const patterns = findPatterns(counted, machines, await readSizes(ownOutages(counted), signal));
       const offenders = patterns.flatMap(({ kind, subject }) => (kind === "machine" ? subject : []));
       const next = { offenders, patterns: patterns.slice(0, maxStored).map(patternRow) };
       await patternsRecord.change(store, (known = { offenders: [], patterns: [] }) => (isSameJson(known, next) ? undefined : next));

@@ -11,7 +11,7 @@ const step = (what: string, isSure: boolean): PreviewStep => act(isSure ? what :
 export function previewRepair({ hasTalos, journal, member, request, spec }: PreviewRun): PreviewStep[] {
   if (!member) return [];
   const { machine } = member;
-  const { course, podsCanEnd = true } = decidedIn(journal);
+  const { course, gpuJobsWait, podsCanEnd = true } = decidedIn(journal);
   const now = course?.is === "try" ? course : undefined;
   const only = now?.doubt === "mends-nothing" ? now.level : request.level;
   // If only a reboot is allowed, a power cycle can still follow in its place, because an operator is asked to approve it.
@@ -30,9 +30,11 @@ export function previewRepair({ hasTalos, journal, member, request, spec }: Prev
   const heavy = levels.filter((level) => level !== "restart");
   const goesDown = now !== undefined && now.level !== "restart";
   const [jobs, conditions] = checksToCome(checksDue(machine, "repair"));
+  const hasFoundJobs = journal.some((entry) => "step" in entry && entry.step.endsWith("find its GPU jobs"));
   return [
     ...(levels.includes("restart") ? [of("restart")] : []),
     ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [step(titleOf("cordon"), goesDown)] : []),
+    ...(goesDown && gpuJobsWait && !hasFoundJobs ? [look(`Wait up to ${gpuJobsWait} for its GPU jobs`)] : []),
     ...(heavy.length > 0 && podsCanEnd ? [step(titleOf("drain"), false)] : []),
     ...heavy.map(of),
     look(titleOf("it serves, and the cause is gone")),

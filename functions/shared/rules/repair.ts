@@ -107,7 +107,11 @@ function doubtAbout(level: RepairLevel, given: RepairFacts): ApprovalReason | un
 }
 
 /** The last decision in a repair's journal, and whether the machine's pods could terminate at that time. */
-export function decidedIn(journal: readonly Entry[]): { readonly course?: RepairDecision; readonly podsCanEnd?: boolean } {
+export function decidedIn(journal: readonly Entry[]): {
+  readonly course?: RepairDecision;
+  readonly podsCanEnd?: boolean;
+  readonly gpuJobsWait?: string;
+} {
   const results = journal.map((entry) => entry.is === "done" && entry.result);
   return (results.findLast((result) => isObject(result) && "course" in result) ?? {}) as ReturnType<typeof decidedIn>;
 }

@@ -8,7 +8,7 @@ import type { Preview } from "./preview.ts";
 export type RunbookId =
   | "baseline-accept" | "battery-back" | "battery-off" | "bootstrap" | "check" | "cold-start" | "component-upgrade" | "config-apply"
   | "config-rollout" | "control-plane-lost" | "csr-approver" | "drift-check" | "drift-repair" | "drill" | "drill-each"
-  | "end-eviction" | "evict-early" | "etcd-bootstrap" | "etcd-restore" | "quorum-lost" | "hypervisor-lost"
+  | "end-eviction" | "evict-early" | "gpu-evict" | "etcd-bootstrap" | "etcd-restore" | "quorum-lost" | "hypervisor-lost"
   | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
   | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
   | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"

@@ -25,6 +25,7 @@ export const runbookDescriptions: Readonly<Record<RunbookId, string>> = {
   "firmware-rollout": "Applies the declared firmware and BIOS settings, canaries first.",
   "firmware-update": "Applies a rollout's firmware and BIOS settings to one machine.",
   "gpu-dismiss": "Closes a machine's GPU faults on request.",
+  "gpu-evict": "Evicts the crashed pods of a machine with a faulty GPU.",
   "gpu-fault": "Checks a machine's GPUs when another program reports a fault.",
   "gpu-release": "Returns a machine's GPUs to service on request.",
   "gpu-repair": "Repairs a faulty GPU with increasingly thorough restarts.",

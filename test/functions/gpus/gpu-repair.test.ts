@@ -146,10 +146,11 @@ describe("restarts, from the weakest to the strongest", () => {
   });
 
   test("a loss that only the DRA driver reports blames no card, until one is missing after the restart", async () => {
-    const { end, fail, nth, state } = await start({ lemon: "1/30d" });
+    const { end, fail, nth, rig, state } = await start({ lemon: "1/30d" });
     await fail({ gpu: 3, shows: "taint" });
     expect([await end(nth()), state()]).toEqual([expect.stringMatching(/^ok: repaired Xid 79 \(fallen off the bus\):/), serves]);
     await fail({ gpu: 3, shows: "taint", curedBy: "never" });
+    await rig.answer(await nth(2), true);
     expect(await end(nth(2))).toMatch(/^failed: GPU 0000:13:00.0 of gpu-02 is out of service/);
   });
 
@@ -278,7 +279,7 @@ describe("restarts, from the weakest to the strongest", () => {
     await end(nth());
     expect([box.node.labels, box.node.taints]).toEqual([{}, {}]);
     box.node.labels[noGpuPods] = "mine";
-    await fail();
+    await fail({ gpu: 1 });
     expect([await end(nth(2)), box.node.labels]).toEqual([expect.stringMatching(/^ok/), { [noGpuPods]: "mine" }]);
   });
 });
@@ -605,10 +606,10 @@ describe("a lemon", () => {
     const { box, end, fail, listed, nth, ports, restarts, rig, state } = await start();
     const card = box.gpus.cards[0] ?? expect.unreachable();
     for (const count of [1, 2, 3]) {
-      await fail();
+      await fail({ xid: 119, curedBy: "reboot" });
       await end(nth(count));
     }
-    expect([restarts().off, state(), box.did.drain]).toEqual([2, aside, 2]);
+    expect([restarts(), state(), box.did.drain]).toEqual([{ ...cycledOnce, reboot: 1 }, aside, 2]);
     expect(byId(await listed())).toMatchObject([
       {
         what: expect.stringContaining("it had 3 faults in 30d"),
@@ -624,7 +625,7 @@ describe("a lemon", () => {
       expect.stringContaining("on request"),
     ]);
     expect(text).toContain(`serial ${card.serial}, ${card.uuid}, OUT OF SERVICE`);
-    expect(text.match(/tried: a power cycle|Z Xid 79 \(fallen off the bus\):|BMC event log/g)).toHaveLength(6);
+    expect(text.match(/tried: a|Z Xid 119 \(.*?\):|BMC event log/g)).toHaveLength(6);
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*out of service/);
     box.node.labels = {};
     expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*out of service/), aside]);
@@ -732,6 +733,7 @@ describe("storms and budgets", () => {
     for (const name of ["gpu-01", machine]) await end(rig.say("gpu-repair-requested", { machine: name }));
     const before = (await runs()).length;
     await fail();
+    await rig.answer(await nth(before + 1), true);
     expect(await end(nth(before + 1))).toMatch(/^ok: repaired/);
   });
 

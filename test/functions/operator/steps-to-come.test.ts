@@ -92,6 +92,7 @@ const stories: Record<string, readonly Story[]> = {
   "baseline-accept": [{}],
   "evict-early": [{ data: { lease: "earlier" } }],
   "end-eviction": [{}],
+  "gpu-evict": [{ data: { uids: [] } }],
   "gpu-dismiss": [{ box: withGpus, prepare: failGpu }],
   "reboot-request": [{ watch: true, box: withGpus, prepare: (rig) => Object.assign(boxOf(rig).node.labels, { [label]: "requested" }) }],
   "power-on": [{ prepare: after("power-off") }, asleep],
@@ -109,7 +110,10 @@ const stories: Record<string, readonly Story[]> = {
   "make-room": [
     {
       box: { gpus: 1 },
-      others: [{ name: "cp", ...controlPlane }, { name: "other", gpus: 1 }],
+      others: [
+        { name: "cp", ...controlPlane },
+        { name: "other", gpus: 1 },
+      ],
       prepare: ({ world }) => blockPod(world, machine),
       data: move,
     },

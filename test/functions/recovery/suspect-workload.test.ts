@@ -89,7 +89,12 @@ test("a list of a thousand machines reads each old incident once, not once for e
   let reads = 0;
   const names = Array.from({ length: 1000 }, (_, index) => `gpu-${index}`);
   const all = names.map((machine) => new Proxy({ machine, openedAt: 0 }, { get: (one, key) => ++reads && Reflect.get(one, key) }));
-  const guard = repeatGuard({ incidents: async () => all as never, replicas: async () => new Map(), now: () => 2 * 86_400_000 });
+  const guard = repeatGuard({
+    incidents: async () => all as never,
+    replicas: async () => new Map(),
+    sizes: async () => new Map(),
+    now: () => 2 * 86_400_000,
+  });
   const intent = { function: { recovery: true, on: { type: "node-lost" } }, first: true };
   for (const machine of names) expect((await guard.check({ ...intent, machine } as never)).says).toBe("allow");
   expect(reads).toBeLessThan(5000);

@@ -2,6 +2,7 @@ import { stableWorkload } from "#adapters/cluster/port.ts";
 import type { OutageCause, OutagePattern } from "#adapters/operator/port.ts";
 import { dayMs } from "#events";
 import type { MachineLog, OutageRecord } from "../../../shared/rules/outage.ts";
+import { failuresToBlame } from "../../../shared/rules/workload-blame.ts";
 import { eventsOf, failingTogether, machinesOf } from "./events.ts";
 
 /** A machine with this many unexplained outages within `patternDays` is a repeat offender. */
@@ -10,11 +11,8 @@ export const patternDays = 30;
 
 /** If at least this many machines fail at once, they are assumed to have lost power or the network together. */
 const cutOffMachines = 3;
-/**
- * A workload or version that runs on most machines is present at every crash. So it is blamed only if at least this share of its pods or
- * machines has failed.
- */
-const minShare = { workload: 0.25, version: 0.1 };
+/** A version that runs on most machines is present at every crash. So it is blamed only if this share of its machines has failed. */
+const minVersionShare = 0.1;
 /** The causes that do not count toward patterns. Repairs have their own limits and are reported separately. */
 const notCounted: readonly OutageCause[] = ["power-failure", "failed-run", "repair", "no-node", "configuration-failed"];
 const hardwareFaults: readonly OutageCause[] = ["drive-failed", "part-failed"];
@@ -73,12 +71,12 @@ export function sharedTraits(kind: keyof typeof traits, counted: readonly Outage
 /**
  * Explains outages by what several machines share, and the remaining ones by their machine.
  *
- * @param pods the number of pods of each shared workload, where it is known
+ * @param sizes the number of machines of each shared workload, where it is known
  */
 export function findPatterns(
   counted: readonly OutageRecord[],
   logs: ReadonlyMap<string, MachineLog>,
-  pods: ReadonlyMap<string, number>,
+  sizes: ReadonlyMap<string, number>,
 ): Pattern[] {
   const own = ownOutages(counted);
   const byMachine = Map.groupBy(own, ({ machine }) => machine);
@@ -91,8 +89,8 @@ export function findPatterns(
   for (const log of versions.length > 0 ? logs.values() : [])
     for (const name of [log.versions.os, versionName("kubelet", log.versions.kubelet)]) running.set(name, (running.get(name) ?? 0) + 1);
   const candidates = [
-    ...sharedTraits("workload", own).filter(({ machines, subject }) => machines.length >= minShare.workload * (pods.get(subject) ?? 0)),
-    ...versions.filter(({ machines, subject }) => machines.length >= minShare.version * (running.get(subject) ?? 0)),
+    ...sharedTraits("workload", own).filter(({ machines, subject }) => machines.length >= failuresToBlame(sizes.get(subject))),
+    ...versions.filter(({ machines, subject }) => machines.length >= minVersionShare * (running.get(subject) ?? 0)),
     ...sharedTraits("signature", own),
     ...failingTogether(counted).map((outages): Pattern => {
       const machines = machinesOf(outages).sort();

@@ -10,6 +10,7 @@ import {
   personText,
   timeoutOn,
 } from "#events";
+import { answerToLastRepair } from "../../../gpus/probes/last-repair.ts";
 import type { Ports } from "../../../shared/define/define.ts";
 import { lostPodsMs, noteDisplaced, readLostPods } from "../../../shared/fleet/displaced.ts";
 import { lastRenewal, leaseTimers } from "../../../shared/fleet/leases.ts";
@@ -46,27 +47,30 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
     findCrowded(cluster.seen()?.nodes ?? [], history.evidence.late, { runtime, inventory, limits: storm }),
   );
 
-  /**
-   * An operator's instructions to leave the Node as it is: the STOP file, a freeze, a hold or a maintenance mark. They block both an
-   * eviction and the removal of its cordon.
-   */
-  const byPeople: Rule = async (machine, node) => {
+  const byHolds: Rule = async (machine, node) => {
     const stop = stopFile();
     if (stop !== undefined) return `the STOP file ${stop} exists`;
     const [freeze, hold] = await Promise.all([settings.freeze(), settings.holdOn(inventory.machine(machine), clock.now())]);
     if (freeze) return `frozen by ${personText(freeze.by)}: ${freeze.reason}`;
-    return hold ? holdText(hold) : (heldByNode(node, clock.now()) ?? maintenanceMarks(node, site)[0]?.text);
+    return hold ? holdText(hold) : heldByNode(node, clock.now());
   };
+
+  /**
+   * An operator's instructions to leave the Node as it is: the STOP file, a freeze, a hold or a maintenance mark. They block both an
+   * eviction and the removal of its cordon.
+   */
+  const byPeople: Rule = async (machine, node) => (await byHolds(machine, node)) ?? maintenanceMarks(node, site)[0]?.text;
 
   /**
    * Uses the configured trust, whether or not the machine has passed a drill. A drill proves that the power can be controlled, which an
    * eviction does not need.
    */
-  const byTrust: Rule = async (machine) => {
+  const whyUntrusted = async (machine: string, isApproved: boolean): Promise<string | undefined> => {
     const { set } = await trustNow(machine, settings, inventory);
-    if (set !== "auto") return `its trust is ${set}`;
+    if (set === "observe" || (set === "ask" && !isApproved)) return `its trust is ${set}`;
     return inventory.machine(machine).pet ? "it is declared a pet" : undefined;
   };
+  const byTrust: Rule = (machine) => whyUntrusted(machine, false);
 
   const asExpected: Rule = async (machine, node) => {
     // Prefer the Node that was saved with the lease, because Kubernetes overwrites the shutdown announcement when it marks the Node
@@ -101,6 +105,11 @@ export function createEvictions({ ports, runtime, stopFile, storm }: EvictionSou
         if (why !== undefined) return why;
       }
       return undefined;
+    },
+    async obstacleForCrashed(machine, node) {
+      const answer = await answerToLastRepair(store, machine);
+      if (answer === "stopped") return "its repair was cancelled or declined";
+      return (await byHolds(machine, node)) ?? (await whyUntrusted(machine, answer === "approved"));
     },
     async whyPodsStay(machine, pods) {
       const sources = { ports, runtime, stopFile, storm };

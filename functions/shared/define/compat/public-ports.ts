@@ -22,7 +22,7 @@ type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
     | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"
-    | "podsAndReplicas" | "pets"> {
+    | "podsAndReplicas" | "pets" | "workloadSizes"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
@@ -44,7 +44,7 @@ interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences"
 export interface ExtendedPorts {
   readonly cluster: PublicCluster;
   readonly scheduling: Optional<Scheduling, "tellPod" | "missingForRemoval" | "setSurplus">;
-  readonly evictions?: Optional<Evictions, "whyPodsStay"> | undefined;
+  readonly evictions?: Optional<Evictions, "obstacleForCrashed" | "whyPodsStay"> | undefined;
   readonly capacity: Optional<Capacity, "changeMoves">;
   readonly manualFences?: Optional<ManualFences, "offer" | "noteRequest" | "secondWriters" | "isQuarantined" | "markUsed"> | undefined;
   readonly os: Optional<Os, "hasAddress">;

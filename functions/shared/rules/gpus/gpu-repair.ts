@@ -1,5 +1,5 @@
-import type { Inventory } from "#adapters/inventory/port.ts";
-import { counted, faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
+import { gpuFaultDefaults, type Inventory } from "#adapters/inventory/port.ts";
+import { counted, dayMs, faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
 import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../ladder.ts";
 import type { Policy } from "../policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
@@ -11,8 +11,11 @@ export const repairsGpus = ({ inventory, policy }: { readonly inventory: Invento
 
 /** What a repair does next, and what it has found. */
 export type GpuDecision = {
-  /** `prove`: the machine was restarted, and no fault has occurred since. `stay-aside`: a GPU was taken out of service earlier. */
-  readonly next: "nothing" | "stay-aside" | "prove" | "set-aside" | RestartLevel;
+  /**
+   * `prove`: the machine was restarted, and no fault has occurred since. `stay-aside`: a GPU was taken out of service earlier. `ask`: a
+   * fault has returned, and an operator decides whether its restart is repeated.
+   */
+  readonly next: "nothing" | "stay-aside" | "prove" | "ask" | "set-aside" | RestartLevel;
   readonly why: string;
   /** The ids of the open faults that need a repair. */
   readonly faults: readonly string[];
@@ -31,6 +34,8 @@ interface Case {
   readonly allowed: readonly RestartLevel[];
   /** How many faults in which period take a GPU out of service. Absent if an operator has requested the repair. */
   readonly lemon: Rate | undefined;
+  /** An operator has requested the repair, or has approved that a restart is repeated. */
+  readonly mayRepeat: boolean;
   /** The ids of faults that were part of a mass failure. They say nothing about the card. */
   readonly excused: ReadonlySet<string>;
   /** Why the verification of the last restart has just failed. */
@@ -76,12 +81,12 @@ export function nextStep(given: Case): GpuDecision {
   const isMissing = (fault: GpuFault) => record.gpus.some(({ address, missing }) => missing && address === fault.gpu);
   const certain = faults.filter((fault) => shown.includes(fault) || isMissing(fault));
   const unresolved = certain.length > 0 ? certain : faults;
-  const wanted = unresolved.map((fault) => levelFor(fault, faults, given.allowed));
-  const hopeless = unresolved.filter((_, index) => wanted[index] === undefined);
-  const level = restartLevels.findLast((one) => wanted.includes(one));
-  if (hopeless.length > 0 || !level)
-    return finding("set-aside", whyHopeless(hopeless, faults, shown.length > 0 ? undefined : flaw), hopeless);
-  return finding(level, faultsText(unresolved), unresolved);
+  const wanted = unresolved.map((fault) => remedyFor(fault, given));
+  for (const next of ["set-aside", "ask"] as const) {
+    const hopeless = unresolved.filter((_, index) => wanted[index] === next);
+    if (hopeless.length > 0) return finding(next, whyHopeless(hopeless, given, shown.length > 0 ? undefined : flaw), hopeless);
+  }
+  return finding(restartLevels.findLast((one) => wanted.includes(one)) ?? "set-aside", faultsText(unresolved), unresolved);
 }
 
 function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): string | undefined {
@@ -95,26 +100,65 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   return `it had ${counted(size, "fault")} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
 }
 
-/** The levels that were tried for any open fault of the same GPU. A fault that changes its code is no reason to repeat a level. */
-const triedFor = (fault: GpuFault, open: readonly GpuFault[]): RestartLevel[] =>
-  restartLevels.filter((level) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === level)));
+const levelsOf = (faults: readonly GpuFault[]): RestartLevel[] =>
+  restartLevels.filter((level) => faults.some(({ repairs }) => repairs.some(({ how }) => how === level)));
 
-/**
- * The weakest allowed level that is stronger than all that were tried. Prefers a level that is at least as strong as the verdict's remedy.
- */
-function levelFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly RestartLevel[]): RestartLevel | undefined {
-  const { remedy } = judgeFault(fault);
-  if (remedy === "replace") return undefined;
-  const tried = triedFor(fault, open);
-  const least = remedy === "cold-cycle" ? remedy : "reboot";
-  return nextLevel(restartLevels, { allowed, tried, least }) ?? nextLevel(restartLevels, { allowed, tried });
+/** The open faults of the same GPU. A fault that changes its code is no reason to repeat a level. */
+const openOnSameGpu = (fault: GpuFault, { record }: Case): GpuFault[] => seriousFaults(record).filter(({ gpu }) => gpu === fault.gpu);
+
+/** Whether two faults are on the same card; `undefined` if either names no card. */
+function isSameCard(one: GpuFault, other: GpuFault): boolean | undefined {
+  if (one.gpu === undefined || other.gpu === undefined) return undefined;
+  return one.uuid && other.uuid ? one.uuid === other.uuid : one.gpu === other.gpu;
 }
 
-function whyHopeless(faults: readonly GpuFault[], open: readonly GpuFault[], flaw: string | undefined): string {
+/**
+ * The earlier occurrences of a fault: those that got a restart, ended less than a day before it began, and may be on its card. An idle GPU
+ * can pass its soak and fail again under load.
+ */
+function earlierOccurrences(fault: GpuFault, { record }: Case): GpuFault[] {
+  const recent = record.faults.filter(({ ended, repairs }) => ended && fault.openedAt - ended.at < dayMs && repairs.length > 0);
+  return recent.filter((one) => isSameCard(one, fault) !== false);
+}
+
+/** Whether the site tolerates more faults of a card than Lightsout does by default. */
+function isLenient(lemon: Rate = gpuFaultDefaults.lemon): boolean {
+  const own = parseRate(lemon);
+  const usual = parseRate(gpuFaultDefaults.lemon);
+  return own.count > usual.count || own.windowMs < usual.windowMs;
+}
+
+/**
+ * The weakest allowed level that is stronger than all that were tried, also at the fault's earlier occurrences. Prefers a level that is at
+ * least as strong as the verdict's remedy. If none is left, only an operator can have the strongest level repeated.
+ */
+function remedyFor(fault: GpuFault, given: Case): RestartLevel | "ask" | "set-aside" {
+  const { allowed, excused, lemon, mayRepeat } = given;
+  const { remedy } = judgeFault(fault);
+  if (remedy === "replace") return "set-aside";
+  const open = openOnSameGpu(fault, given);
+  const earlier = earlierOccurrences(fault, given);
+  const tried = levelsOf([...open, ...earlier]);
+  const least: RestartLevel = remedy === "cold-cycle" ? remedy : "reboot";
+  const untried = nextLevel(restartLevels, { allowed, tried, least }) ?? nextLevel(restartLevels, { allowed, tried });
+  if (untried) return untried;
+
+  const repeated = nextLevel(restartLevels, { allowed: allowed.slice(-1), tried: levelsOf(open) });
+  const isCardToBlame = !excused.has(fault.id) && earlier.some((one) => isSameCard(one, fault) && !excused.has(one.id));
+  if (!repeated || (isCardToBlame && !mayRepeat && !isLenient(lemon))) return "set-aside";
+  // An outlet power cycle has its own approval request.
+  return mayRepeat || repeated === "mains" ? repeated : "ask";
+}
+
+function whyHopeless(faults: readonly GpuFault[], given: Case, flaw: string | undefined): string {
   const causes = listed([...new Set(faults.map((fault) => judgeFault(fault).cause))]);
-  const tried = restartLevels
-    .filter((level) => faults.some((fault) => triedFor(fault, open).includes(level)))
-    .map((level) => levelNames[level]);
-  if (tried.length > 0) return `${causes}, and ${tried.join(" and ")} did not help${flaw === undefined ? "" : ` (${flaw})`}`;
+  const levelsText = (some: readonly GpuFault[]): string =>
+    levelsOf(some)
+      .map((level) => levelNames[level])
+      .join(" and ");
+  const tried = levelsText(faults.flatMap((fault) => openOnSameGpu(fault, given)));
+  if (tried) return `${causes}, and ${tried} did not help${flaw === undefined ? "" : ` (${flaw})`}`;
+  const earlier = levelsText(faults.flatMap((fault) => earlierOccurrences(fault, given)));
+  if (earlier) return `${causes}, less than a day after its repair by ${earlier}`;
   return `${causes}, and none of the allowed and available restart methods can fix this`;
 }

@@ -1,6 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type GpuFault, type MachineGpus, openFaults } from "#events";
 import { fleet, maxLost, type StormLimits } from "../storms.ts";
+import { failuresToBlame } from "../workload-blame.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
 
 /** A GPU fault or a reboot request, with the fields that the check for a mass failure needs. */
@@ -35,10 +36,21 @@ export const troublesNow = (records: readonly MachineGpus[]): Trouble[] =>
 export const troublesEver = (records: readonly MachineGpus[]): Trouble[] =>
   records.flatMap(({ faults, machine }) => faults.filter(isSerious).map((fault) => troubleOf(machine, fault)));
 
+const byWorkload = (troubles: readonly Trouble[]): Map<string, Trouble[]> => byTrait(troubles, ({ workloads = [] }) => workloads);
+
+/** The workloads under which so many machines have failed that `inGpuStorms` needs their sizes. */
+export const sharedWorkloads = (troubles: readonly Trouble[], limits: StormLimits): string[] =>
+  [...byWorkload(troubles)].flatMap(([workload, related]) => (crowded(related, maxByChance, limits.windowMs).length > 0 ? workload : []));
+
 /**
  * The troubles that are part of a mass failure: too many at once in the fleet, in a failure domain, with one driver or under one workload.
  */
-export function inGpuStorms(troubles: readonly Trouble[], { machines, records }: GpuFleet, limits: StormLimits): Trouble[] {
+export function inGpuStorms(
+  troubles: readonly Trouble[],
+  { machines, records }: GpuFleet,
+  limits: StormLimits,
+  workloadSizes: ReadonlyMap<string, number>,
+): Trouble[] {
   if (troubles.length < 2) return [];
   const groupsOf = groupsIn(machines);
   const drivers = new Map(records.map(({ driver, machine }) => [machine, driver]));
@@ -49,9 +61,10 @@ export function inGpuStorms(troubles: readonly Trouble[], { machines, records }:
     const size = sizes.get(group)?.length ?? machines.length;
     for (const one of crowded(related, maxLost(group, size, limits), togetherMs)) stormy.add(one);
   }
-  // A large job runs on most machines, so a shared workload counts only for faults that begin within the shorter `limits.windowMs`.
-  for (const related of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
-    for (const one of crowded(related, maxByChance, limits.windowMs)) stormy.add(one);
+  // A job may run for weeks, so a shared workload counts only for faults that begin within the shorter `limits.windowMs`.
+  for (const [workload, related] of byWorkload(troubles)) {
+    const most = Math.max(maxByChance, failuresToBlame(workloadSizes.get(workload)) - 1);
+    for (const one of crowded(related, most, limits.windowMs)) stormy.add(one);
   }
   return [...stormy];
 }

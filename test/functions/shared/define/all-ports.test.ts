@@ -43,6 +43,7 @@ test("a runbook that starts no child runs is not treated as a parent", () => {
     "etcd-snapshot",
     "evict-early",
     "gpu-dismiss",
+    "gpu-evict",
     "gpu-fault",
     "scale-up",
   ];
