@@ -131,6 +131,7 @@ describe("lists of runbooks", () => {
     "adapters/dashboard/page/parts/lines.ts": ["sleep wake power-off"],
     "adapters/http/nightwatch.ts": ["wake sleep csr-approver drift-repair"],
     // The core cannot import traits.
+    "events/attention/machine-runs.ts": ["controlPlaneLost hypervisorLost"],
     "events/observed/gpus.ts": ["gpuRepairDue gpuRepairRequested rebootLabelled"],
     "events/runtime/worker/loop-limits.ts": ["recoveriesRequested batteryOffRequested batteryBackRequested"],
   };
