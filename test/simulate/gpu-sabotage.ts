@@ -1,5 +1,6 @@
 import type { Step } from "#events";
 import type { Ports } from "#functions/shared/define/define.ts";
+import { onlyCrashedPodsLeave } from "./gpus.ts";
 import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
@@ -18,13 +19,32 @@ const repairWith = (change: (given: Given) => Partial<Given>): Sabotage => ({
     ),
 });
 
+const forgetful = (ports: Ports): Ports => ({ ...ports, gpus: { ...ports.gpus, noteRepair: async () => undefined } });
+
+const evictAll = ({ event: { data }, ports: { cluster }, step }) =>
+  step.run("evict its crashed GPU pods", async () => {
+    for (const pod of await cluster.podsWithOwners(data.machine)) await cluster.evict(data.machine, pod);
+  });
+
 /** Sabotages of the repair of GPUs, each with a short history that shows it. */
 export const gpuSabotages: readonly { does: string; invariant: string; sabotage: Sabotage; happenings: readonly Happening[] }[] = [
   {
     does: "forgets what it has tried",
     invariant: "no way to restart is tried twice for one fault of a GPU",
-    sabotage: repairWith(({ ports }) => ({ ports: { ...ports, gpus: { ...ports.gpus, noteRepair: async () => undefined } } })),
+    sabotage: repairWith(({ ports }) => ({ ports: forgetful(ports) })),
     happenings: [happening(300, "a GPU fails", "worker-1", 600, 6)],
+  },
+  {
+    does: "takes a fault that returns for a new one",
+    invariant: "a card that fails again within a day gets no second power cycle unasked",
+    sabotage: repairWith(({ ports }) => ({ ports: forgetful(ports) })),
+    happenings: [300, 1800].map((at) => happening(at, "a GPU fails", "worker-1", 20, 0)),
+  },
+  {
+    does: "evicts healthy pods with the crashed one",
+    invariant: onlyCrashedPodsLeave,
+    sabotage: { functions: (functions) => functions.map((spec) => (spec.id === "gpu-evict" ? { ...spec, handler: evictAll } : spec)) },
+    happenings: [happening(300, "a GPU fails", "worker-1", 600, 7), happening(300, "a pod crashes with its GPU", "worker-1", 0, 1)],
   },
   {
     does: "takes a bad driver for many broken GPUs",
@@ -49,7 +69,9 @@ export const gpuSabotages: readonly { does: string; invariant: string; sabotage:
   {
     does: "repairs a lemon",
     invariant: "a GPU that fails three times is set aside",
-    sabotage: repairWith(({ ports }) => ({ ports: { ...ports, history: { ...ports.history, now: () => Number.MAX_SAFE_INTEGER } } })),
+    sabotage: repairWith(({ ports }) => ({
+      ports: { ...forgetful(ports), history: { ...ports.history, now: () => Number.MAX_SAFE_INTEGER } },
+    })),
     happenings: [happening(300, "a GPU keeps failing", "worker-1")],
   },
 ];

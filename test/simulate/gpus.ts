@@ -1,6 +1,7 @@
 import { keepsGpuPodsOff, noGpuPods } from "#adapters/cluster/port.ts";
 import { type AttentionEntry, type Fact, gpuReleaseRequested, gpuRepairRequested, powerCycle, type RunName } from "#events";
-import type { FakeMachine, GpuFailure } from "#functions/testing/mod.ts";
+import type { Ports } from "#functions/shared/define/define.ts";
+import type { FakeMachine, FakeWorld, GpuFailure } from "#functions/testing/mod.ts";
 import type { Kind } from "./happenings.ts";
 import { type Site, takesAway, useBudget } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
@@ -23,12 +24,13 @@ export interface GpuFailed {
   readonly at: number;
   /** The boot in which it failed. */
   readonly boot: string;
+  readonly card: number;
   readonly isDriver: boolean;
 }
 
 function fail({ observed }: Scene, box: FakeMachine, failure: GpuFailure, isDriver = false): void {
   if (box.facts.gpus === 0 || !box.up() || box.gpus.onBus().length < box.facts.gpus) return;
-  observed.gpuFailures.push({ machine: box.name, at: observed.now(), boot: box.kernel(), isDriver });
+  observed.gpuFailures.push({ machine: box.name, at: observed.now(), boot: box.kernel(), card: failure.gpu ?? 0, isDriver });
   box.gpus.fail(failure);
 }
 
@@ -75,6 +77,25 @@ export const inGpus = {
     ...besideJob(failures),
   },
   "a GPU fails without an Xid": { weight: 0, ...besideJob(withoutXid) },
+  "a pod crashes with its GPU": {
+    weight: 0,
+    happen({ later, world }, { machine, nth }) {
+      const box = world.machine(machine);
+      if (box.gpus.failed() === 0 || !box.isReady() || box.node.unschedulable) return;
+      const name = `tune-${nth}`;
+      box.pods.push({
+        name,
+        owner: `StatefulSet/${name}`,
+        risk: "gpu",
+        notReady: true,
+        ...(nth % 5 === 0 && { irreplaceable: "local-volume" }),
+      });
+      later(1800, () => {
+        box.pods = box.pods.filter((pod) => pod.name !== name);
+      });
+    },
+    tell: ({ machine }) => `a pod crashes in place for half an hour, if ${machine} has a broken GPU`,
+  },
   "a GPU keeps failing": {
     weight: 2,
     happen(scene, { machine }) {
@@ -108,6 +129,21 @@ export const inGpus = {
   },
 } satisfies Record<string, Kind>;
 
+export const onlyCrashedPodsLeave = "only crashed and replaceable pods are evicted from a faulty GPU's machine";
+
+/** The same ports, but the eviction of a GPU pod from a working machine with a broken GPU is judged by what the pod really is. */
+export function judgingGpuEvictions(ports: Ports, world: FakeWorld, wrong: (invariant: string, what: string) => void): Ports {
+  const evict: Ports["cluster"]["evict"] = async (machine, pod, signal) => {
+    const box = world.machine(machine);
+    const real = box.pods.find(({ evicted, name }) => name === pod.name && !evicted);
+    const why = await ports.cluster.evict(machine, pod, signal);
+    const isJudged = why === undefined && box.isReady() && keepsGpuPodsOff(box.node) && real?.risk === "gpu";
+    if (isJudged && (!real.notReady || real.irreplaceable)) wrong(onlyCrashedPodsLeave, `${pod.name} was evicted from ${machine}`);
+    return why;
+  };
+  return { ...ports, cluster: { ...ports.cluster, evict } };
+}
+
 const repairs = ["gpu-repair", "gpu-repair-now"];
 
 const failuresOf = (machine: string, { observed }: Site) => observed.gpuFailures.filter((one) => one.machine === machine);
@@ -129,6 +165,16 @@ export const gpuInvariants: Readonly<Record<string, (sent: Sent, site: Site) => 
       return !except("late-gpu-fault", one.at < failedAt + 5 * minuteMs || !wasKnown(one.at));
     });
     return earlier && `${sent.verb} reaches ${sent.machine}, which got ${earlier.verb} for the same fault ${ago(sent.at - earlier.at)} ago`;
+  },
+
+  "a card that fails again within a day gets no second power cycle unasked"(sent, site) {
+    const { runs, sent: all } = site.observed;
+    const failures = failuresOf(sent.machine, site);
+    const isOneCard = failures.every(({ card }) => card === failures[0]?.card);
+    if (sent.function !== "gpu-repair" || !takesAway.has(sent.verb) || runs.get(sent.run)?.agreed || !isOneCard) return undefined;
+    const cycles = all.filter((one) => one.machine === sent.machine && one.verb === "power-on" && repairs.includes(one.function));
+    const earlier = cycles.find(({ at, run }) => run !== sent.run && sent.at - at < 23 * hourMs);
+    return earlier && `${sent.verb} reaches ${sent.machine}, which was power-cycled for the same card ${ago(sent.at - earlier.at)} ago`;
   },
 
   "a bad driver restarts one machine at most"(sent, { observed, world }) {

@@ -188,6 +188,18 @@ export function withOddSigns(history: History): History {
 }
 
 /** Tests name lower seeds, so those must stay as they are. */
+const firstWithCrashedPods = 11_000_000;
+
+/** Lets a pod crash in place with each GPU that fails beside a job. */
+export function withCrashedPods(history: History): History {
+  if (history.seed < firstWithCrashedPods) return history;
+  const happenings = history.happenings.flatMap((one): Happening[] =>
+    one.what.startsWith("a GPU fails") ? [one, { ...one, what: "a pod crashes with its GPU" }] : [one],
+  );
+  return { ...history, happenings };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
 const firstWithPoweroffs = 300_000;
 
 /** Gives every seed some people who type poweroff, with their own dice, and kubelets that are Ready before their GPUs. */

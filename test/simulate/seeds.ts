@@ -7,6 +7,7 @@ import { withFirmwareAndRemovals } from "./firmware-seeds.ts";
 import {
   historyOf,
   withBadDays,
+  withCrashedPods,
   withMistakes,
   withOddSigns,
   withOthersWork,
@@ -35,6 +36,7 @@ const additions: readonly ((history: History) => History)[] = [
   withUpgrades,
   withSickGpus,
   withOddSigns,
+  withCrashedPods,
   withAlerts,
   withMistakes,
   withBadDays,

@@ -1,89 +1,19 @@
 import { describe, expect, test, vi } from "vitest";
-import { keepsAllPodsOff, keepsGpuPodsOff, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
-import type { GpuFaults } from "#adapters/inventory/port.ts";
+import { keepsAllPodsOff, keepsGpuPodsOff, noGpuPods } from "#adapters/cluster/port.ts";
 import { DeviceError, planEvent } from "#events";
-import gpuRelease from "#functions/gpus/gpu-release.ts";
 import gpuRepair from "#functions/gpus/gpu-repair.ts";
-import gpuRepairNow from "#functions/gpus/gpu-repair-now.ts";
-import rebootRequest from "#functions/gpus/reboot-request.ts";
 import { stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
-import powerCycle from "#functions/power/power-cycle.ts";
-import powerOff from "#functions/power/power-off.ts";
-import powerOn from "#functions/power/power-on.ts";
-import nodeLost from "#functions/recovery/node-lost.ts";
 import { findSetAside } from "#functions/repair/controllers/gpu-needs.ts";
-import scaleUp from "#functions/scaling/scale-up.ts";
-import sleep from "#functions/scaling/sleep.ts";
-import wake from "#functions/scaling/wake.ts";
-import type { FakeMachineOptions, GpuFailure } from "#functions/testing/mod.ts";
+import type { GpuFailure } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { tellEverywhere } from "../everywhere.ts";
-import { startRig } from "../rig.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { aside, cycledOnce, job, machine, minute, none, serves, settings, start } from "./rig.ts";
 
 /** Two restarts use up the machine's budget, so its next failure would not be recovered. */
 const unprotected = { id: "unprotected/budget" };
 const byId = (entries) => entries.toSorted((a, b) => a.id.localeCompare(b.id));
-const minute = 60_000;
-const machine = "gpu-02";
 const label = "nke.nvidia.com/reboot";
-const job = { name: "train", owner: "Job/train", risk: "gpu" } as const;
-const settings: GpuFaults = { upTo: "cold-cycle", wait: "20m", soak: "2m", lemon: "3/30d" };
-const functions = [gpuRepair, gpuRepairNow, gpuRelease, rebootRequest, nodeLost, powerOn, powerOff, powerCycle, sleep, wake, scaleUp];
-
-type Options = Partial<GpuFaults> & {
-  count?: number;
-  isWithoutTalos?: boolean;
-  each?: Partial<FakeMachineOptions>;
-  rig?: Partial<Parameters<typeof startRig>[0]>;
-};
-
-/** Machines with four GPUs, which Lightsout has seen healthy. */
-async function start({ count = 2, each, isWithoutTalos, rig: more, ...own }: Options = {}) {
-  const names = Array.from({ length: count }, (_, index) => `gpu-${String(index + 1).padStart(2, "0")}`);
-  const machines = names.map((name) => ({ name, gpus: 4, gpuFaults: { ...settings, ...own }, ...each }));
-  const rig = await startRig({ machines, functions, watch: true, ...more });
-  const { clock, ports, world } = rig;
-  world.api.watchMs = 5000;
-  if (isWithoutTalos) Object.assign(ports.talos, { absent: true });
-  for (const name of names) await ports.gpus.inspect(name);
-  await clock.sleep(minute);
-  const box = world.machine(machine);
-  const runs = async (name = machine, id = "gpu-repair") => (await rig.runsOf(name)).filter((run) => run.function === id);
-  const nth = async (count = 1, name = machine, id?: string) => {
-    await rig.until(`run ${count} begins`, async () => (await runs(name, id)).length >= count);
-    return (await runs(name, id))[count - 1]?.run ?? "";
-  };
-  return {
-    ...{ rig, clock, ports, world, box, runs, nth },
-    async fail(failure?: GpuFailure, name = machine) {
-      world.machine(name).gpus.fail(failure);
-      await ports.gpus.inspect(name);
-    },
-    /** Changes what the cluster says about Nodes. */
-    showing(change: (node: NodeView) => Partial<NodeView>) {
-      const { node } = ports.cluster;
-      ports.cluster.node = (name) => node(name).then((found) => found && { ...found, ...change(found) });
-    },
-    /** How the run has ended, with its reason. */
-    async end(run: string | Promise<string>) {
-      await rig.until("the run ends", async () => (await rig.summary(await run))?.status === "finished");
-      return (await rig.summary(await run))?.reason;
-    },
-    at: (run: string, step: string) => rig.until(step, async () => (await rig.summary(run))?.step?.endsWith(step)),
-    restarts: () => ({ reboot: box.did.reboot, off: box.did.off, on: box.did.on }),
-    state: () => ({ cordoned: box.node.unschedulable, takesGpuPods: !keepsGpuPodsOff(box.node) }),
-    async listed() {
-      await clock.sleep(3 * minute);
-      return rig.runtime.attention.all();
-    },
-  };
-}
-
-const serves = { cordoned: false, takesGpuPods: true };
-const aside = { cordoned: false, takesGpuPods: false };
-const none = { reboot: 0, off: 0, on: 0 };
-const cycledOnce = { reboot: 0, off: 1, on: 1 };
 
 describe("restarts, from the weakest to the strongest", () => {
   test("Xid 79: new GPU pods stay off, other pods come, the job is waited for, and one cold cycle is proven", async () => {
@@ -110,6 +40,7 @@ describe("restarts, from the weakest to the strongest", () => {
   test.each([
     ["a job that never ends gets `wait`", {}, job, 20],
     ["a fault that is fatal to all leaves a job two minutes", { asks: 2 }, job, 2],
+    ["a crashed pod is not waited for, even if it must stay", {}, { ...job, notReady: true, irreplaceable: "local-volume" }, 0],
     ["the pod of a Deployment is not waited for", {}, { ...job, owner: "ReplicaSet/infer" }, 0],
   ] as const)("%s", async (_, failure, pod, minutes) => {
     const { box, clock, fail, rig } = await start();
@@ -691,13 +622,15 @@ describe("storms and budgets", () => {
   test.each([
     ["two of three machines with a new driver are a storm", 2, "driver", true],
     ["three machines under one workload are a storm", 3, "workload", true],
+    ["three of a workload's thirteen machines are no storm", 3, "large workload", false],
+    ["four of a workload's thirteen machines are a storm", 4, "large workload", true],
     ["three machines that share nothing are no storm", 3, "nothing", false],
   ])("of twenty, %s", async (_, count, shares, isStorm) => {
     const { clock, fail, ports, rig, world } = await start({ count: 20 });
-    const some = world.machines().slice(0, 3);
+    const some = world.machines().slice(0, shares === "large workload" ? 13 : 3);
     for (const box of some) {
       if (shares === "driver") box.gpus.driver = "590.10";
-      if (shares === "workload") box.pods = [job];
+      if (shares.endsWith("workload")) box.pods = [job];
       await ports.gpus.inspect(box.name);
     }
     for (const { name } of some.slice(0, count)) await fail({}, name);

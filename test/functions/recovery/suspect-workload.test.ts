@@ -85,6 +85,30 @@ test("two machines that each had a replica of a widespread workload are lost wit
   expect(rig.world.machine("gpu-07").did.on).toBe(1);
 });
 
+test("two machines of a large GPU job are both recovered", async () => {
+  const pods: FakePod[] = [{ name: "train", owner: "Job/train", risk: "gpu" }];
+  const { rig, run } = await twoLosses(pods, pods, async ({ world }) => {
+    for (const box of world.machines()) box.pods = [...pods];
+  });
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test.each([
+  [2, 8, "ask"],
+  [2, 9, "allow"],
+  [3, 12, "ask"],
+  [2, undefined, "ask"],
+])("%i of a GPU job's %s machines are lost: %s", async (count, size, says) => {
+  const guard = repeatGuard({
+    incidents: async () => rack.slice(0, count).map((machine) => ({ machine, openedAt: 0, suspects: ["default/Job/train"] })),
+    replicas: async () => new Map(),
+    sizes: async () => new Map(size ? [["default/Job/train", size]] : []),
+    now: () => 0,
+  });
+  const intent = { function: { recovery: true, on: { type: "node-lost" } }, first: true, machine: "gpu-01" };
+  expect((await guard.check(intent as never)).says).toBe(says);
+});
+
 test("a list of a thousand machines reads each old incident once, not once for each machine", async () => {
   let reads = 0;
   const names = Array.from({ length: 1000 }, (_, index) => `gpu-${index}`);

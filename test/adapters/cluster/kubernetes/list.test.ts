@@ -44,6 +44,18 @@ test("counts the pods of a workload on all nodes, except those that are terminat
   );
 });
 
+test("the size of a workload is in machines, also for its pods that are not scheduled", async () => {
+  const { api, cluster } = await createRack();
+  const jobs = { packed: ["w1", "w1", "w1", "w2"], displaced: ["w1", "w1", "", ""], pending: ["", "", ""], gone: [] };
+  for (const [name, nodes] of Object.entries(jobs)) {
+    for (const [index, nodeName] of nodes.entries()) {
+      const metadata = { name: `${name}-${index}`, namespace: "default", ownerReferences: [{ kind: "Job", name, controller: true }] };
+      api.put("pods", { metadata, spec: { nodeName }, status: { phase: nodeName ? "Running" : "Pending" } } as never);
+    }
+  }
+  expect([...(await cluster.workloadSizes(Object.keys(jobs).map((name) => `default/Job/${name}`))).values()]).toEqual([2, 2, 3, 0]);
+});
+
 test("counts only the Ready pods on other machines as cover for a machine", async () => {
   const { api, cluster } = await createRack();
   const ownerReferences = [{ kind: "ReplicaSet", name: "web", controller: true }];
