@@ -155,6 +155,7 @@ const kinds = {
   // GPUs
   "gpu-fault": { covers: "missing-gpus" },
   "gpu-aside": { covers: "missing-gpus" },
+  "gpu-pods-stuck": {},
   "gpus-unread": ofShutdown,
 
   // Scaling
