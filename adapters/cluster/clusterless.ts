@@ -26,6 +26,7 @@ export const clusterless: Cluster = {
   workloadSizes: async () => new Map(),
   replicas: async () => new Map(),
   podsAndReplicas: async () => ({ pods: [], replicas: [] }),
+  desiredReplicas: async () => undefined,
   replicaStates: async () => [],
   claimedVolumes: async () => [],
   attachments: async () => [],

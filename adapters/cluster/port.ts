@@ -53,6 +53,11 @@ export interface Cluster {
   workloadSizes(workloads: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>>;
   /** The replicas in a namespace. */
   replicaStates(namespace: string, signal?: AbortSignal): Promise<readonly Replica[]>;
+  /**
+   * How many pods the controller of `Replica.workload` wants; 0 if it was deleted. `undefined` for a custom resource, and without the
+   * permission to read the controller.
+   */
+  desiredReplicas(workload: string, signal?: AbortSignal): Promise<number | undefined>;
   /** A machine's pods and the replicas among them, from one request. Like `podsWithOwners`, it reads no persistent volumes. */
   podsAndReplicas(machine: string, signal?: AbortSignal): Promise<PodsAndReplicas>;
   /** The PersistentVolumes that are bound to a claim. */
@@ -156,6 +161,8 @@ export interface Replica {
   /** At least one container or init container is running. */
   readonly isRunning: boolean;
   readonly isDeleting: boolean;
+  /** Its `restartPolicy` lets it finish, as a step of a workflow does. Its controller may then never replace it. */
+  readonly mayFinish?: true;
   /** Why it cannot be scheduled, or why a container fails. */
   readonly error?: string | undefined;
   /** Its PersistentVolumeClaims, as `namespace/name`. */
@@ -368,6 +375,15 @@ export interface OwnedPod extends PodView, PodIdentity {
   readonly hasOneNode?: true;
   /** All its claims are generic ephemeral volumes, which a replacement does not inherit. */
   readonly getsNewVolumes?: true;
+  /** It has storage, but none that a replacement waits for: only host paths, inline NFS or CSI volumes, and generic ephemeral volumes. */
+  readonly holdsNoVolume?: true;
+  /** How its Job treats the loss of this machine. Absent if it has no Job, or the Job cannot be read. */
+  readonly job?: {
+    /** The pod is not replaced while it terminates. */
+    readonly waitsForEnd: boolean;
+    /** Absent if the Job's owner decides. */
+    readonly retries?: boolean;
+  };
 }
 
 /** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */

@@ -21,8 +21,11 @@ rules:
   - { apiGroups: [""], resources: [pods, persistentvolumes], verbs: [list] }
   - { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list] }
-  # To find the pods that may be evicted before their machine is fenced. Needed only for `evictAfter`.
+  # To find the pods that may be evicted before their machine is fenced (`evictAfter`), and to notice a missing replacement.
   - { apiGroups: [apps], resources: [replicasets, deployments], verbs: [get] }
+  # To tell a missing replacement from a scale-down, and to find the Jobs that need a fence. Optional.
+  - { apiGroups: [apps], resources: [statefulsets], verbs: [get] }
+  - { apiGroups: [batch], resources: [jobs], verbs: [get] }
   # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
   - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }

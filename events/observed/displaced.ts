@@ -21,6 +21,8 @@ export interface Downtime {
 export interface DisplacedWorkload extends Downtime {
   /** Its pods on the lost machine. */
   readonly pods: readonly { readonly uid: string; readonly name: string }[];
+  /** Their direct owner, if that is not `workload`: a ReplicaSet, as `namespace/Kind/name`. */
+  readonly owner?: string | undefined;
   /** Their PersistentVolumeClaims, as `namespace/name`. */
   readonly claims: readonly string[];
   /** It is from an earlier loss that has ended safely, so the machine no longer holds its volumes. */
@@ -29,6 +31,15 @@ export interface DisplacedWorkload extends Downtime {
   readonly releasedAt?: number | undefined;
   /** Since when it has had no pod to wait for. */
   readonly emptySince?: number | undefined;
+  /** Its pods may finish, or its controller has already created a replacement. So the absence of a pod is probably intended. */
+  readonly mayHaveNoPod?: true | undefined;
+  /** No replacement exists. `unconfirmed`: its controller cannot be read, so it may have been scaled down. */
+  readonly missing?: "confirmed" | "unconfirmed" | undefined;
+  /** For some minutes after its end, it is still checked. `uids` are the pods that became Ready. */
+  readonly probation?: { readonly since: number; readonly uids: readonly string[] } | undefined;
+  /** A replacement has crashed, so it has to stay Ready for a while. */
+  readonly hasCrashed?: true | undefined;
+  readonly readySince?: number | undefined;
   /** The pod that `why` is about. */
   readonly waitingPod?: string | undefined;
   readonly problem?: "stuck" | "second-writer" | undefined;

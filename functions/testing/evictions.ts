@@ -11,6 +11,8 @@ type FakeOwners = Pick<Cluster, "evict" | "missingForOwners" | "podsWithOwners">
 
 const uidOf = ({ name, namespace = "default" }: FakePod): string => `uid-${namespace}-${name}`;
 
+const holdsVolume = (pod: FakePod): boolean => Boolean(pod.hasClaims || pod.volumes?.length || pod.irreplaceable === "local-volume");
+
 function controllerOf({ controller, owner = "" }: FakePod, api: FakeApi): OwnedPod["controller"] {
   if (!/^(Deployment|ReplicaSet)\//.test(owner)) return "other";
   return api.hidesOwners ? "unreadable" : (controller ?? "replicas");
@@ -39,7 +41,9 @@ export function createFakeOwners(
       of(name, "read pods").pods.map((pod) => ({
         ...viewOf(pod),
         uid: uidOf(pod),
-        hasStorage: Boolean(pod.hasClaims || pod.hostPath || pod.volumes?.length || pod.irreplaceable === "local-volume"),
+        hasStorage: Boolean(pod.hostPath) || holdsVolume(pod),
+        ...(pod.hostPath && !holdsVolume(pod) && { holdsNoVolume: true }),
+        ...(pod.owner?.startsWith("Job/") && !api.hidesOwners && { job: pod.job ?? { waitsForEnd: false, retries: true } }),
         controller: controllerOf(pod, api),
         ...(pod.staysFor && { staysFor: pod.staysFor }),
         ...(pod.risk === "pinned" && { hasOneNode: true }),

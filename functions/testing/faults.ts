@@ -15,8 +15,10 @@ export interface FakeApi extends OldFakeApi {
   drainMs: number;
   /** The cluster lacks the admission policy for GPU pods, so a taint has to keep them off a Node. */
   lacksGpuPolicy?: boolean;
-  /** Lightsout may not read ReplicaSets and Deployments. */
+  /** Lightsout may not read the controllers of pods, such as Deployments and Jobs. */
   hidesOwners?: boolean;
+  /** `spec.replicas` by `namespace/Kind/name`. Default: a Deployment, ReplicaSet or StatefulSet wants as many pods as it has. */
+  desiredReplicas?: Readonly<Record<string, number>>;
   /** How checks end. Default: they pass. */
   checks?: FakeChecks;
   /** The Kubernetes Events that were written for Nodes. */
@@ -226,6 +228,8 @@ export interface FakePod {
   readonly terminating?: boolean;
   /** What is special about the pod's Deployment or ReplicaSet: it has the strategy Recreate, or cannot be read. */
   readonly controller?: "recreate" | "unreadable";
+  /** For the pod of a Job. Default: the Job retries, and replaces a pod that is still terminating. */
+  readonly job?: { readonly waitsForEnd: boolean; readonly retries?: boolean };
   /** A setting that forbids an early eviction. With `toleration`, the pod tolerates an unreachable Node forever. */
   readonly staysFor?: "toleration" | "fixed-address" | "no-surge";
   /**

@@ -1,5 +1,5 @@
 import type { ClaimedVolume, Cluster, Replica } from "#adapters/cluster/port.ts";
-import type { FakePod } from "./faults.ts";
+import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isDetaching, isEvictedByTaint } from "./machine.ts";
 
 const isReplica = ({ daemonSet, mirror, ofMachine, owner }: FakePod): boolean =>
@@ -29,14 +29,19 @@ const pendingReplicaOf = (pod: FakePod): Replica => ({ ...replicaOf(pod), create
 
 /** The replicas and volumes of the fake cluster. Every volume is ReadWriteOnce, and has a claim with the same name. */
 export function createFakeReplicas(
-  { machines, pendingPods }: { readonly machines: readonly FakeMachine[]; pendingPods(): readonly FakePod[] },
+  { api, machines, pendingPods }: { readonly api: FakeApi; readonly machines: readonly FakeMachine[]; pendingPods(): readonly FakePod[] },
   of: (machine: string, operation: string) => FakeMachine,
-): Pick<Cluster, "replicaStates" | "claimedVolumes"> {
+): Pick<Cluster, "replicaStates" | "desiredReplicas" | "claimedVolumes"> {
+  const all = (): Replica[] => [...machines.flatMap(replicasOn), ...pendingPods().map(pendingReplicaOf)];
   return {
     async replicaStates(namespace) {
       of(machines[0]?.name ?? "", "read pods");
-      const all = [...machines.flatMap(replicasOn), ...pendingPods().map(pendingReplicaOf)];
-      return all.filter(({ workload }) => workload.startsWith(`${namespace}/`));
+      return all().filter(({ workload }) => workload.startsWith(`${namespace}/`));
+    },
+    async desiredReplicas(workload) {
+      of(machines[0]?.name ?? "", "read a controller");
+      if (api.hidesOwners || !/\/(Deployment|ReplicaSet|StatefulSet)\//.test(workload)) return undefined;
+      return api.desiredReplicas?.[workload] ?? all().filter((pod) => pod.workload === workload && !pod.isDeleting).length;
     },
     async claimedVolumes(): Promise<ClaimedVolume[]> {
       of(machines[0]?.name ?? "", "read attachments");

@@ -120,7 +120,9 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   const replicaSet = api.object("replicasets", "web", "default");
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "Deployment", name: "web", uid: "d1", controller: true }];
   api.put("replicasets", { ...replicaSet, metadata: { ...replicaSet.metadata, ownerReferences } });
+  api.addPod({ name: "train", node: "w1", owner: "Job" });
   await cluster.podsWithOwners("w1");
+  await cluster.desiredReplicas("default/StatefulSet/data");
   await cluster.drain("w1", { deadlineMs: 5000 });
   await cluster.attachments("w1");
   await cluster.untaintOutOfService("w1");

@@ -28,6 +28,8 @@ export const resources: Readonly<Record<string, Resource>> = {
   daemonsets: of("apps", "DaemonSet"),
   replicasets: of("apps", "ReplicaSet"),
   deployments: of("apps", "Deployment"),
+  statefulsets: of("apps", "StatefulSet"),
+  jobs: of("batch", "Job"),
   clusterroles: of(rbac, "ClusterRole", false),
   clusterrolebindings: of(rbac, "ClusterRoleBinding", false),
   roles: of(rbac, "Role"),

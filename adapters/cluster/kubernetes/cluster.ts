@@ -24,7 +24,7 @@ import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPets, readPods, readWorkloadSizes } from "./pods.ts";
-import { readPodsAndReplicas, readReplicas } from "./replicas.ts";
+import { readDesiredReplicas, readPodsAndReplicas, readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
 import { readServices } from "./services.ts";
@@ -137,6 +137,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,
     workloadSizes: (workloads, signal) => readWorkloadSizes(access, workloads, signal),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
+    desiredReplicas: (workload, signal) => readDesiredReplicas(client, workload, signal),
     replicaStates: (namespace, signal) => readReplicas(access, namespace, signal),
     podsAndReplicas: (machine, signal) => readPodsAndReplicas(access, machine, signal),
     ...volumes,

@@ -2,6 +2,7 @@ import { filterAsync, forEachConcurrently } from "#events";
 import type { OwnedPod } from "../port.ts";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
+import { jobPolicyOf } from "./job-policy.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { describePermission, permissions, review } from "./permissions.ts";
@@ -12,15 +13,18 @@ import { listPods, podRead, podView } from "./pods.ts";
 /** The kinds of volumes whose content comes from the API or an image, or ends with the pod. Any other kind may have one writer only. */
 const statelessVolumes = ["configMap", "downwardAPI", "emptyDir", "image", "projected", "secret"];
 
-const hasStorage = (pod: unknown): boolean =>
-  items(field(pod, "spec", "volumes")).some((volume) => statelessVolumes.every((kind) => field(volume, kind) === undefined));
+/** The kinds for which a replacement needs nothing to be detached from the old Node. */
+const unheldVolumes = [...statelessVolumes, "csi", "ephemeral", "hostPath", "nfs"];
+
+const hasOnly = (kinds: readonly string[], pod: unknown): boolean =>
+  items(field(pod, "spec", "volumes")).every((volume) => kinds.some((kind) => field(volume, kind) !== undefined));
 
 const controllerOf = (object: unknown): unknown =>
   items(field(object, "metadata", "ownerReferences")).find((one) => field(one, "controller") === true);
 
 /** Other API groups have kinds with the same names. */
-const refersTo = (kind: string, reference: unknown): boolean =>
-  field(reference, "kind") === kind && field(reference, "apiVersion") === "apps/v1";
+const refersTo = (kind: string, reference: unknown, apiVersion: string = "apps/v1"): boolean =>
+  field(reference, "kind") === kind && field(reference, "apiVersion") === apiVersion;
 
 /** A machine may run a hundred Deployments, and each takes two requests. */
 const ownersAtOnce = 8;
@@ -29,13 +33,15 @@ interface Owners {
   readonly controller: OwnedPod["controller"];
   readonly replicaSet?: unknown;
   readonly deployment?: unknown;
+  readonly job?: unknown;
 }
 
-/** Implements `Cluster.podsWithOwners`. Each ReplicaSet is read once. */
+/** Implements `Cluster.podsWithOwners`. Each ReplicaSet and each Job is read once. */
 export async function readOwnedPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<OwnedPod[]> {
   /** `undefined` if the owner is gone, is being deleted, was replaced by another of its name, or may not be read. */
   const readOwner = async (resource: string, namespace: string, reference: unknown): Promise<unknown> => {
-    const path = `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/${resource}/${encodeURIComponent(textAt(reference, "name"))}`;
+    const name = encodeURIComponent(textAt(reference, "name"));
+    const path = `/apis/${textAt(reference, "apiVersion")}/namespaces/${encodeURIComponent(namespace)}/${resource}/${name}`;
     const owner = await access.client
       .call({ method: "GET", path, target: machine, operation: `read ${resource}`, signal })
       .catch((error) => {
@@ -46,7 +52,10 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
     return isCurrent ? owner : undefined;
   };
 
-  const classify = async (namespace: string, reference: unknown): Promise<Owners> => {
+  const classify = async (namespace: string, reference: unknown, isActive: boolean): Promise<Owners> => {
+    // A machine may keep the pods of hundreds of finished Jobs.
+    if (isActive && refersTo("Job", reference, "batch/v1"))
+      return { controller: "other", job: await readOwner("jobs", namespace, reference) };
     if (!refersTo("ReplicaSet", reference)) return { controller: "other" };
     const replicaSet = await readOwner("replicasets", namespace, reference);
     if (replicaSet === undefined) return { controller: "unreadable" };
@@ -63,20 +72,25 @@ export async function readOwnedPods(access: NodeAccess, machine: string, signal?
     const reference = controllerOf(pod);
     return read ? { pod, read, reference, key: `${read.namespace}/${read.owner}/${textAt(reference, "uid")}` } : [];
   });
+  const unfinished = listed.filter(({ read }) => !read.finished);
+  const active = Map.groupBy(unfinished, ({ key }) => key);
   const known = new Map<string, Owners>();
   const distinct = [...new Map(listed.map((one) => [one.key, one])).values()];
   await forEachConcurrently(distinct, ownersAtOnce, async ({ key, read, reference }) => {
-    known.set(key, await classify(read.namespace, reference));
+    known.set(key, await classify(read.namespace, reference, active.has(key)));
   });
   return listed.map(({ key, pod, read }): OwnedPod => {
     const owners = known.get(key) ?? { controller: "unreadable" };
     const setting = staysFor(pod, owners.deployment);
+    const hasStorage = !hasOnly(statelessVolumes, pod);
     return {
       ...podView(read),
       uid: read.uid,
-      hasStorage: hasStorage(pod),
+      hasStorage,
       controller: owners.controller,
       ...(hasOnlyEphemeralClaims(pod) && { getsNewVolumes: true }),
+      ...(hasStorage && hasOnly(unheldVolumes, pod) && { holdsNoVolume: true }),
+      ...(owners.job !== undefined && { job: jobPolicyOf(owners.job, pod, active.get(key)?.length ?? 0) }),
       ...(setting && { staysFor: setting }),
       ...(hasOneNode(pod, owners.replicaSet) && { hasOneNode: true }),
     };

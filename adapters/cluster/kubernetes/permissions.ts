@@ -26,6 +26,7 @@ export interface Permission {
     | "longhornShards"
     | "gpus"
     | "owners"
+    | "workloads"
     | "services";
 }
 
@@ -52,6 +53,8 @@ export const permissions: readonly Permission[] = [
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
   ...all("", ["services"], ["list"], { only: "services" }),
   ...all("apps", ["replicasets", "deployments"], ["get"], { only: "owners" }),
+  ...all("apps", ["statefulsets"], ["get"], { only: "workloads" }),
+  ...all("batch", ["jobs"], ["get"], { only: "workloads" }),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
   ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornDisks" }),

@@ -1,4 +1,6 @@
-import { type PodsAndReplicas, type Replica, workloadOf } from "../port.ts";
+import { type PodsAndReplicas, type Replica, stableWorkload, workloadOf } from "../port.ts";
+import type { KubeClient } from "./client.ts";
+import { refusal } from "./failures.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { claims, listPods, listPodsIn, podRead, podView, readinessOf } from "./pods.ts";
@@ -13,6 +15,26 @@ export async function readPodsAndReplicas(access: NodeAccess, machine: string, s
     pods: listed.flatMap((pod) => podRead(pod, new Set()) ?? []).map(podView),
     replicas: listed.flatMap((pod) => replicaOf(pod) ?? []),
   };
+}
+
+const scalableKinds = ["Deployment", "ReplicaSet", "StatefulSet"];
+
+/** Implements `Cluster.desiredReplicas`. A ReplicaSet decides only if it has no Deployment, because a rollout scales it to zero. */
+export async function readDesiredReplicas(client: KubeClient, workload: string, signal?: AbortSignal): Promise<number | undefined> {
+  for (const target of new Set([stableWorkload(workload), workload])) {
+    const [namespace, kind = "", name] = target.split("/").map(encodeURIComponent);
+    if (!scalableKinds.includes(kind)) return undefined;
+    const resource = `${kind.toLowerCase()}s`;
+    const path = `/apis/apps/v1/namespaces/${namespace}/${resource}/${name}`;
+    try {
+      const controller = await client.call({ method: "GET", path, target, operation: `read ${resource}`, signal });
+      return field(controller, "metadata", "deletionTimestamp") ? 0 : Number(field(controller, "spec", "replicas") ?? 1);
+    } catch (error) {
+      if (refusal(error)?.status === 403) return undefined;
+      if (refusal(error)?.status !== 404) throw error;
+    }
+  }
+  return 0;
 }
 
 const timeOf = (value: unknown): number | undefined => Date.parse(text(value) ?? "") || undefined;
@@ -37,6 +59,7 @@ function replicaOf(pod: unknown): Replica | undefined {
     wasReady,
     isRunning: containers.some((one) => field(one, "state", "running") !== undefined),
     isDeleting: read.deleting === true,
+    ...(["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy")) && { mayFinish: true }),
     error,
     claims: claims(pod).map((claim) => `${read.namespace}/${claim}`),
   };

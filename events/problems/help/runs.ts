@@ -113,7 +113,7 @@ export const runHelp = {
   "workload-stuck": {
     meaning:
       "A workload was Ready on a machine that failed, and is still not Ready ten minutes after its pods were released. A running pod gets an hour.",
-    causes: "No Node has room, a volume cannot be detached or attached, or the container fails.",
+    causes: "No Node has room, a volume cannot be detached or attached, the container fails, or the controller cannot create a pod.",
     steps: [
       step("See what each workload of the machine is waiting for", "lightsout why <machine>"),
       step("Fix the cause, or scale the workload down. The problem then ends by itself"),

@@ -1,4 +1,5 @@
-// What becomes of a pod if its machine fails. Early eviction and the forecast use this rule. A fence never depends on it.
+// What becomes of a pod if its machine fails. Early eviction, the forecast and the list of stuck pods use this rule.
+// An automatic fence never depends on it.
 import { hasEnded, isGpuResource, type OwnedPod, type PodIdentity, type PodView } from "#adapters/cluster/port.ts";
 import { type Around, type Fit, findRoom } from "./room.ts";
 
@@ -15,7 +16,7 @@ export type Fate =
       readonly notEarly?: string;
     }
   | { readonly is: "waits"; readonly why: keyof typeof whyWaits }
-  | { readonly is: "ends" };
+  | { readonly is: "ends"; readonly failsJob?: true };
 
 /** The loss of some Nodes, and what Lightsout could do about it. */
 export interface Failure {
@@ -34,6 +35,7 @@ const whyWaits = {
   "no-match": "no other available machine meets its requirements",
   "no-room": "no other machine has room for it",
   "no-fence": "it needs a fence, which Lightsout could not complete by itself",
+  "unread-job": "its Job cannot be read, and may need a fence",
   tolerates: "it tolerates the out-of-service taint",
 } as const;
 
@@ -65,7 +67,7 @@ export function whyPodStays({ controller, hasStorage, irreplaceable, notSafeToEv
 
 /** Why the pod is not evicted early, as display text; `undefined` if nothing about the pod prevents that. */
 export function reasonOf(fate: Fate): string | undefined {
-  if (fate.is === "ends") return "it has no controller";
+  if (fate.is === "ends") return fate.failsJob ? "its Job would not retry it" : "it has no controller";
   return fate.is === "waits" ? whyWaits[fate.why] : fate.notEarly;
 }
 
@@ -78,12 +80,23 @@ export const reasonsOf = (fates: ReadonlyMap<string, Fate>): Map<string, string>
     }),
   );
 
-/** ReplicaSets and Jobs replace a pod that is still terminating, but the old pod keeps its volumes. */
-const movesUnfenced = ({ hasStorage, owner = "", staysFor }: OwnedPod): boolean =>
-  /^(Deployment|ReplicaSet|Job)\//.test(owner) && !hasStorage && staysFor !== "toleration";
+/**
+ * Whether Kubernetes is done with the pod once it has evicted it, although the pod stays Terminating until the fence. A ReplicaSet does not
+ * count such a pod (`IsPodActive` in pkg/controller), whatever its Deployment's strategy. But the pod keeps its attached volumes.
+ */
+export function isFreedByEviction({ hasStorage, holdsNoVolume, job, owner = "" }: OwnedPod): boolean {
+  if (hasStorage && !holdsNoVolume) return false;
+  return /^(Deployment|ReplicaSet|ReplicationController)\//.test(owner) || job?.waitsForEnd === false;
+}
+
+/** Kubernetes evicts a pod when its toleration of an unreachable Node ends. */
+export const isFreedWithoutFence = (pod: OwnedPod): boolean => isFreedByEviction(pod) && pod.staysFor !== "toleration";
+
+export const isOfJob = ({ owner = "" }: PodView): boolean => owner.startsWith("Job/");
 
 function fateWithoutRoom(pod: OwnedPod, { canFence, evictsEarly, justMoved, takesAllGpus }: Failure): Fate {
   if (pod.owner === undefined || pod.irreplaceable === "unmanaged") return { is: "ends" };
+  if (pod.job?.retries === false) return { is: "ends", failsJob: true };
   if (pod.irreplaceable === "local-volume" && pod.hasStorage && !pod.getsNewVolumes) return { is: "waits", why: "local-data" };
   if (pod.hasOneNode) return { is: "waits", why: "pinned" };
   if (pod.risk === "gpu" && takesAllGpus) return { is: "waits", why: "no-match" };
@@ -91,7 +104,9 @@ function fateWithoutRoom(pod: OwnedPod, { canFence, evictsEarly, justMoved, take
   const moves = (when: When): Fate => ({ is: "moves", when, room: "unknown", ...(evictsEarly && notEarly && { notEarly }) });
   if (evictsEarly && notEarly === undefined) return moves("early");
   if (canFence && !pod.toleratesOutOfService) return moves("after-fence");
-  return movesUnfenced(pod) ? moves("after-timeout") : { is: "waits", why: pod.toleratesOutOfService ? "tolerates" : "no-fence" };
+  if (isFreedWithoutFence(pod)) return moves("after-timeout");
+  if (pod.toleratesOutOfService) return { is: "waits", why: "tolerates" };
+  return { is: "waits", why: isOfJob(pod) && !pod.job ? "unread-job" : "no-fence" };
 }
 
 /** The pods that use DRA devices which `around` does not show. */

@@ -3,7 +3,7 @@
 import { type OwnedPod, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
 import type { WorkloadForecast } from "#adapters/operator/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
-import { type Fate, podName, reasonOf } from "./fates.ts";
+import { type Fate, isOfJob, podName, reasonOf } from "./fates.ts";
 
 /** The worst comes first. */
 const phrases: Readonly<Record<WorkloadForecast["fate"], string>> = {
@@ -30,7 +30,8 @@ export function forecastRows(pods: readonly OwnedPod[], fates: ReadonlyMap<strin
     if (!fate) continue;
     const workload = stableWorkload(workloadOf(pod));
     const reason = reasonOf(fate);
-    const text = `${phrases[codeOf(fate)]}${roomText(fate)}${reason === undefined ? "" : ` (${reason})`}`;
+    const retry = fate.is === "moves" && isOfJob(pod) && pod.job?.retries === undefined ? " if its Job is retried" : "";
+    const text = `${phrases[codeOf(fate)]}${retry}${roomText(fate)}${reason === undefined ? "" : ` (${reason})`}`;
     const key = `${workload} ${text}`;
     const wakes = fate.is === "moves" ? fate.wakes : undefined;
     rows.set(key, { workload, pods: (rows.get(key)?.pods ?? 0) + 1, fate: codeOf(fate), ...(wakes && { wakes }), text });

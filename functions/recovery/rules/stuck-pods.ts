@@ -1,6 +1,6 @@
 // The pods that a machine holds up while it is down. The dashboard and the requests for a manual fence name them.
 import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
-import { podName } from "./fates.ts";
+import { isFreedByEviction, isFreedWithoutFence, podName } from "./fates.ts";
 
 export interface StuckPod {
   /** `namespace/name`. */
@@ -9,16 +9,13 @@ export interface StuckPod {
   readonly needsFence: boolean;
 }
 
-/** An evicted pod stays Terminating until the fence, but a stateless replica is replaced at once. */
-const isStateless = ({ controller, hasStorage }: OwnedPod): boolean => controller === "replicas" && !hasStorage;
-
 const isStuck = (pod: OwnedPod): boolean =>
-  !pod.daemonSet && !pod.mirror && !pod.ofMachine && !hasEnded(pod) && !(pod.deleting && isStateless(pod));
+  !pod.daemonSet && !pod.mirror && !pod.ofMachine && !hasEnded(pod) && !(pod.deleting && isFreedByEviction(pod));
 
 function needsFence(pod: OwnedPod): boolean {
-  if (pod.toleratesOutOfService) return false;
-  // Kubernetes evicts a pod when its toleration ends, and never replaces a pod without an owner.
-  return isStateless(pod) ? pod.staysFor === "toleration" : pod.hasStorage || pod.owner !== undefined;
+  if (pod.toleratesOutOfService || isFreedWithoutFence(pod)) return false;
+  // A pod without an owner is never replaced, but another pod may need its volume.
+  return pod.owner !== undefined || (pod.hasStorage && !pod.holdsNoVolume);
 }
 
 /** The workload pods that have no replacement yet. Those with storage come first. */

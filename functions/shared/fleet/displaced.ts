@@ -36,7 +36,10 @@ export async function noteDisplaced(store: EventStore, lost: LostReplicas, now: 
       const noted = workloads.get(workload);
       if (isSameLoss && noted && !noted.hasLeftSafely) continue;
       const pods = own.map(({ name, uid }) => ({ name, uid }));
-      workloads.set(workload, { workload, since, pods, claims: own.flatMap(({ claims }) => claims) });
+      const owner = own.find((one) => one.workload !== workload)?.workload;
+      const mayFinish = own.every((one) => one.mayFinish);
+      const claims = own.flatMap((one) => one.claims);
+      workloads.set(workload, { workload, since, pods, claims, ...(owner && { owner }), ...(mayFinish && { mayHaveNoPod: true }) });
     }
     if (workloads.size === 0) return known && null;
     const loss = isSameLoss ? known : { machine, node: node.name, lease, notedAt: now, isSafe: false };

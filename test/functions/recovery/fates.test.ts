@@ -50,11 +50,29 @@ test.each([
   ["an evicted stateless replica", { deleting: true }, []],
   ["a replica that tolerates an unreachable Node", { staysFor: "toleration" }, [true]],
   ["an evicted replica with a volume", { deleting: true, hasStorage: true }, [true]],
-  ["the pod of a StatefulSet", { controller: "other" }, [true]],
+  ["the pod of a StatefulSet", { controller: "other", owner: "StatefulSet/a" }, [true]],
   ["a pod that tolerates the fence", { controller: "other", toleratesOutOfService: true }, [false]],
   ["a pod without an owner", { controller: "other", owner: undefined }, [false]],
   ["Longhorn's instance manager", { controller: "other", hasStorage: true, ofMachine: true }, []],
 ])("whether %s is stuck, and needs a fence", (_, facts, expected) => {
   const replica = { name: "a", namespace: "default", owner: "ReplicaSet/a", controller: "replicas", hasStorage: false, phase: "Running" };
   expect(findStuckPods([{ ...replica, ...facts }]).map(({ needsFence }) => needsFence)).toEqual(expected);
+});
+
+const timeout = "moves when Kubernetes evicts it";
+const ofJob = (job) => ({ owner: "Job/a", controller: "other", job });
+
+test.each([
+  ["a Deployment with a host path", { hasStorage: true, holdsNoVolume: true }, timeout, false],
+  ["a Deployment with Recreate", { controller: "recreate" }, timeout, false],
+  ["a Deployment with a claim", { hasStorage: true }, "it needs a fence", true],
+  ["a plain Job", ofJob({ waitsForEnd: false, retries: true }), timeout, false],
+  ["a Job without retries", ofJob({ waitsForEnd: false, retries: false }), "is not replaced (its Job would not retry it)", false],
+  ["a Job with a failure policy", ofJob({ waitsForEnd: true, retries: true }), "it needs a fence", true],
+  ["a Job that cannot be read", ofJob(undefined), "may need a fence", true],
+])("the forecast and the request for a fence agree about %s", (_, facts, text, needsFence) => {
+  const pod = { name: "a", namespace: "default", owner: "ReplicaSet/a", controller: "replicas", phase: "Running", ...facts };
+  expect(forecastRows([pod], fatesOf({ nodes: ["a"], evictsEarly: false, canFence: false }, [pod]))[0].text).toContain(text);
+  expect(findStuckPods([pod])).toMatchObject([{ needsFence }]);
+  expect(findStuckPods([{ ...pod, deleting: true }])).toHaveLength(Number(needsFence));
 });

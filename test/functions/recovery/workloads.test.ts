@@ -86,6 +86,34 @@ describe("following", () => {
     expect(await stuck()).toEqual([]);
   });
 
+  test("replacements that crash, come late or never come are reported, but a scale to zero is not", async () => {
+    const site = await start();
+    const owners = { crashes: "StatefulSet", late: "Cluster", never: "StatefulSet", unknown: "Cluster", zero: "StatefulSet" };
+    const pods = Object.entries(owners).map(([namespace, kind]) => ({ namespace, name: "db-0", owner: `${kind}/db` }));
+    const [crashes, late] = pods;
+    const other = site.world.machine("w-2");
+    site.world.api.desiredReplicas = { "never/StatefulSet/db": 1, "zero/StatefulSet/db": 0 };
+    Object.assign(site.box, { pods, volumes: [] });
+    site.box.hang();
+    await site.until(() => site.box.pods.length === 0);
+    other.pods = [crashes];
+    await site.pass(0.5);
+    other.pods = [{ ...crashes, notReady: true }];
+    await site.pass(3);
+    other.pods.push({ ...late, notReady: true });
+    await site.pass(62);
+    expect((await site.problems()).map(({ id, severity }) => `${id} ${severity}`).sort()).toEqual([
+      "workload-stuck/crashes urgent",
+      "workload-stuck/late urgent",
+      "workload-stuck/never urgent",
+      "workload-stuck/unknown normal",
+    ]);
+    other.pods = [crashes, late, pods[3]];
+    site.world.api.desiredReplicas = { "never/StatefulSet/db": 0 };
+    await site.pass(8);
+    expect(await site.problems()).toEqual([]);
+  });
+
   test("an early eviction is followed", async () => {
     const site = await start({ worker: { evictAfter: "30s" } });
     site.box.pods = [{ name: "web-a", owner: "Deployment/web" }];

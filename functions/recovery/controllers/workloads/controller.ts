@@ -16,7 +16,7 @@ import type { Ports } from "../../../shared/define/define.ts";
 import { attachDowntimes } from "../../../shared/records/outages.ts";
 import { isStale } from "../../../shared/rules/recovery/evidence.ts";
 import { createWorkloadReader, hasSecondWriter, type WorkloadReader } from "../../probes/displaced.ts";
-import { isFollowed, nextDisplaced, stuckAfterMs } from "../../rules/displaced.ts";
+import { checkProbation, isChecked, isFollowed, lacksPods, nextDisplaced, type Sighting, stuckAfterMs } from "../../rules/displaced.ts";
 import { findWorkloadProblems } from "./problems.ts";
 
 /** The interval in the first minutes after a loss or a fence, so that the final message of the recovery is current. */
@@ -24,6 +24,8 @@ const earlyMs = 15_000;
 
 interface Readings {
   readonly read: WorkloadReader;
+  /** What the controllers want, so that each is read once in a round. */
+  readonly desired: Map<string, Promise<number | undefined>>;
   readonly nodes: ReadonlyMap<string, NodeView>;
   readonly lostCounts: ReadonlyMap<string, number>;
 }
@@ -41,9 +43,18 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
   const readRecords = async (): Promise<Displaced[]> => displacedRecord.allIn(await bucketCopy(picture, "seen"));
   const isRecent = ({ notedAt }: Displaced): boolean => Math.abs(clock.now() - notedAt) < stuckAfterMs;
   // A recent record is visited even if its workloads are back, because an early eviction can be over before the outage is logged.
-  const isDue = (record: Displaced): boolean => record.workloads.some(isFollowed) || isRecent(record) || !inventory.has(record.machine);
+  const isDue = (record: Displaced): boolean => record.workloads.some(isChecked) || isRecent(record) || !inventory.has(record.machine);
 
-  async function follow(record: Displaced, { lostCounts, nodes, read }: Readings, signal: AbortSignal): Promise<void> {
+  async function judge(known: DisplacedWorkload, seen: Sighting, { desired }: Readings, signal: AbortSignal): Promise<DisplacedWorkload> {
+    if (!isFollowed(known)) return checkProbation(known, seen);
+    if (!lacksPods(known, seen)) return nextDisplaced(known, seen);
+    const owner = known.owner ?? known.workload;
+    if (!desired.has(owner)) desired.set(owner, cluster.desiredReplicas(owner, signal));
+    return nextDisplaced(known, { ...seen, desired: await desired.get(owner) });
+  }
+
+  async function follow(record: Displaced, readings: Readings, signal: AbortSignal): Promise<void> {
+    const { lostCounts, nodes, read } = readings;
     const { machine } = record;
     // The watch may not show yet that the machine has returned or was fenced. So an alarm needs a Node that was read after the pods.
     const wouldAlarm = inventory.has(machine) && (await hasSecondWriter(record, read));
@@ -55,10 +66,11 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
     const workloads: DisplacedWorkload[] = [];
     for (const known of record.workloads) {
       const facts = { node: record.node, isMachineBack, isSafe, lostCount: lostCounts.get(known.workload) ?? 0 };
-      workloads.push(isFollowed(known) ? nextDisplaced(known, { ...facts, ...(await read(known)), now: clock.now() }) : known);
+      const seen = isChecked(known) && { ...facts, ...(await read(known)), now: clock.now() };
+      workloads.push(seen ? await judge(known, seen, readings, signal) : known);
     }
     await attachDowntimes(store, machine, workloads);
-    const next = inventory.has(machine) || workloads.some(isFollowed) ? { ...record, isSafe, workloads } : null;
+    const next = inventory.has(machine) || workloads.some(isChecked) ? { ...record, isSafe, workloads } : null;
     if (!isSameJson(next, record))
       await displacedRecord.change(store, machine, (stored) => (isSameJson(stored, record) ? next : undefined));
   }
@@ -81,7 +93,7 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
         // An outage of the API has its own problem.
         if (!seen?.reachable) return earlyMs;
         const nodes = new Map(seen.nodes.map((node) => [node.name, node]));
-        const readings = { nodes, read: createWorkloadReader(cluster, signal), lostCounts: countLostPods(due) };
+        const readings = { nodes, desired: new Map(), read: createWorkloadReader(cluster, signal), lostCounts: countLostPods(due) };
         await each(due, 4, (record) => follow(record, readings, signal));
         return due.some((record) => isRecent(record) && record.workloads.some(isFollowed)) ? earlyMs : minuteMs;
       },

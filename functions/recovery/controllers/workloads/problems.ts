@@ -41,21 +41,25 @@ export async function findWorkloadProblems(
 }
 
 function describeStuck(stuck: readonly [Stuck, ...Stuck[]], inventory: Inventory): Omit<Problem, "kind"> {
-  const [{ subject: namespace, waitingPod }] = stuck;
+  const [first] = stuck;
   const names = unique(stuck.map(({ workload }) => workload));
   const machines = unique(stuck.map(({ machine }) => machine));
   const declared = machines.filter((machine) => inventory.has(machine));
   return {
-    severity: stuck.some((one) => !one.isPartial && one.waitingPod !== undefined) ? "urgent" : "normal",
+    severity: stuck.some((one) => !one.isPartial && (one.waitingPod !== undefined || one.missing === "confirmed")) ? "urgent" : "normal",
     machines: declared,
     what: `${listed(names)} ${names.length === 1 ? "has" : "have"} not recovered from the failure of ${listed(machines)}`,
     why: reasonsOf(stuck),
-    hands: "Fix what the pod or volume is waiting for, or scale the workload down",
-    commands: [
-      ...declared.slice(0, 1).map((machine) => lightsout("why", machine)),
-      waitingPod ? program("kubectl", "describe", "pod", "-n", namespace, waitingPod) : program("kubectl", "get", "volumeattachments"),
-    ],
+    hands: first.missing
+      ? "Find out why the controller creates no pod: check quotas, admission webhooks and its operator"
+      : "Fix what the pod or volume is waiting for, or scale the workload down",
+    commands: [...declared.slice(0, 1).map((machine) => lightsout("why", machine)), inspectCommand(first)],
   };
+}
+
+function inspectCommand({ missing, subject: namespace, waitingPod }: Stuck): Problem["commands"][number] {
+  if (missing) return program("kubectl", "get", "events", "-n", namespace);
+  return waitingPod ? program("kubectl", "describe", "pod", "-n", namespace, waitingPod) : program("kubectl", "get", "volumeattachments");
 }
 
 function secondWriters({ machine, workloads }: Displaced): Problem[] {

@@ -94,3 +94,56 @@ test("finds the pets of all machines with one list, by label or annotation", asy
   expect([...(await cluster.pets())]).toMatchObject([["m1", [{ name: "annotated" }, { name: "labelled" }]]]);
   expect(api.requests.filter(({ path }) => path.includes("/pods"))).toHaveLength(1);
 });
+
+test("reads how each Job treats a lost pod, and nothing without the permission", async () => {
+  const { api, cluster } = await createRack({ gpus: 0 });
+  const onDisruption = (action) => ({ rules: [{ action, onPodConditions: [{ type: "DisruptionTarget", status: "True" }] }] });
+  const ownedBy = (kind) => ({ metadata: { ownerReferences: [{ kind, controller: true }] } });
+  const cases = {
+    plain: [{}, false, true],
+    once: [{ spec: { backoffLimit: 0 } }, false, false],
+    "last-try": [{ status: { failed: 5 } }, false, true],
+    spent: [{ status: { failed: 6 } }, false, false],
+    index: [{ spec: { backoffLimitPerIndex: 0 } }, false, false],
+    patient: [{ spec: { podReplacementPolicy: "Failed" } }, true, true],
+    ignores: [{ spec: { backoffLimit: 0, podFailurePolicy: onDisruption("Ignore") } }, true, true],
+    fails: [{ spec: { podFailurePolicy: onDisruption("FailJob") } }, true, false],
+    cron: [ownedBy("CronJob"), false, true],
+    set: [ownedBy("JobSet"), true, undefined],
+  };
+  for (const [name, [job]] of Object.entries(cases)) {
+    api.put("jobs", { apiVersion: "batch/v1", kind: "Job", ...job, metadata: { ...job.metadata, name, namespace: "default" } });
+    api.addPod({ name, node: "w1", owner: "Job" });
+    const pod = api.object("pods", name, "default");
+    const { uid } = api.object("jobs", name, "default").metadata;
+    const ownerReferences = [{ apiVersion: "batch/v1", kind: "Job", name, uid, controller: true }];
+    api.put("pods", { ...pod, metadata: { ...pod.metadata, ownerReferences } });
+  }
+  const pods = await cluster.podsWithOwners("m1");
+  for (const [name, [, waitsForEnd, retries]] of Object.entries(cases))
+    expect(pods.find((pod) => pod.name === name).job, name).toEqual({ waitsForEnd, retries });
+  api.deny("get", "jobs");
+  expect((await cluster.podsWithOwners("m1")).map(({ job }) => job)).toEqual(pods.map(() => undefined));
+  expect([await cluster.missingForOwners(), await cluster.checkAccess()]).toEqual([[], undefined]);
+});
+
+test("reads how many pods a controller wants, and which pods hold no volume", async () => {
+  const { api, cluster } = await createRack({ gpus: 0 });
+  const put = (kind, name, replicas) =>
+    api.put(`${kind.toLowerCase()}s`, { apiVersion: "apps/v1", kind, metadata: { name, namespace: "default" }, spec: { replicas } });
+  const desired = (owner) => cluster.desiredReplicas(`default/${owner}`);
+  put("Deployment", "web", 3);
+  put("ReplicaSet", "web-5d4f8c7b9", 0);
+  put("ReplicaSet", "canary-5d4f8c7b9", 2);
+  put("StatefulSet", "db", 1);
+  const owners = ["ReplicaSet/web-5d4f8c7b9", "ReplicaSet/canary-5d4f8c7b9", "StatefulSet/db", "StatefulSet/deleted", "Cluster/pg"];
+  expect(await Promise.all(owners.map(desired))).toEqual([3, 2, 1, 0, undefined]);
+  api.deny("get", "statefulsets");
+  expect(await desired("StatefulSet/db")).toBeUndefined();
+
+  for (const kind of ["hostPath", "iscsi", "nfs"]) api.addPod({ name: kind, node: "w1", volumes: [{ name: "v", [kind]: {} }] });
+  expect((await cluster.podsWithOwners("m1")).flatMap(({ holdsNoVolume, name }) => (holdsNoVolume ? name : []))).toEqual([
+    "hostPath",
+    "nfs",
+  ]);
+});
