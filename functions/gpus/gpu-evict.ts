@@ -34,6 +34,6 @@ export default defineRunbook(
 
     const message = `evicted ${listed(evicted)}, which had crashed on a machine with a faulty GPU`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutEvictedGpuPods", message, type: "Warning" }));
-    step.endsAs(undefined, message);
+    return message;
   },
 );

@@ -208,10 +208,18 @@ export const exceptionHistories: Readonly<Record<Exclude<ExceptionName, KnownDef
     outlets: true,
   }),
   "ignored-request": lasting(8, [happening(110, "its BMC forgets", "worker-1"), happening(120, "hangs", "worker-1")], withOperator()),
-  "shared-gpu-fault": lasting(435, [happening(120, "a GPU keeps failing", "worker-1"), happening(2000, "a GPU fails", "worker-2")], {
-    gpus: true,
-    machines: 5,
-  }),
+  "shared-gpu-fault": lasting(
+    440,
+    [
+      happening(120, "a GPU keeps failing", "worker-1"),
+      happening(2000, "a GPU fails", "worker-2"),
+      ...[3900, 25_440].map((at) => happening(at, "approve", "worker-1")),
+    ],
+    {
+      gpus: true,
+      machines: 5,
+    },
+  ),
   "cut-restarting": lasting(9, [happening(300, "panics and restarts", "worker-3")], { fastPaths: true, restarts: true, pace: "leases" }),
   "old-failure": lasting(115, [
     ...workers(2).flatMap((name, index) => [

@@ -1,4 +1,4 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
   builtinTypeOf,
@@ -13,10 +13,14 @@ import {
   program,
   type Round,
   type RuntimeContext,
+  resyncMs,
   type SiteController,
   stableId,
+  storeChanges,
+  withRest,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
+import { nodeChanges } from "../../shared/fleet/node-changes.ts";
 import { type CrashedPod, fullName, readCrashedPods } from "../probes/crashed-pods.ts";
 import { acceptsGpuPods, hasBrokenGpu } from "../rules/crashed-pods.ts";
 
@@ -59,22 +63,18 @@ function findProblems(watched: ReadonlyMap<string, Watched>, now: number): Probl
       kind: "gpu-pods-stuck",
       ...(subject === undefined ? { severity: "news", afterMs: minuteMs } : { severity: "normal", subject }),
       machines,
-      parts: ["gpu"],
       what: `${counted(group.length, "crashed GPU pod")} cannot leave ${listed(machines)}: ${listed(group.map(({ text }) => text))}`,
       why: "A GPU is faulty, and Kubernetes restarts a crashed pod on the same cards",
       hands: "Remove the obstacle, or delete the pod if it can run elsewhere",
       commands: group
         .slice(0, 1)
-        .flatMap(({ machine, pod }) => [
-          lightsout("why", machine),
-          program("kubectl", "-n", pod.namespace, "describe", "pod", pod.name),
-        ]),
+        .flatMap(({ machine, pod }) => [lightsout("why", machine), program("kubectl", "-n", pod.namespace, "describe", "pod", pod.name)]),
     };
   });
 }
 
 /** Starts `gpu-evict` for the crashed pods of machines with a broken GPU, and reports the pods that stay. Other machines cost no request. */
-export function crashedPodsController(runtime: RuntimeContext, ports: Ports): SiteController | undefined {
+export function crashedPodsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): SiteController | undefined {
   const { bus, clock, picture, site, store } = runtime;
   const { cluster, inventory } = ports;
   if (!inventory.machines().some(({ gpuFaults }) => gpuFaults)) return undefined;
@@ -124,7 +124,7 @@ export function crashedPodsController(runtime: RuntimeContext, ports: Ports): Si
     return known?.isClosed === isClosed ? known : { isClosed, uidsBefore: new Map(), pods: [], dueAt: clock.mono() };
   };
 
-  return {
+  const controller: SiteController = {
     name: "gpu-pods",
     task: "move crashed pods off faulty GPUs",
     runsOn: "leader",
@@ -133,9 +133,9 @@ export function crashedPodsController(runtime: RuntimeContext, ports: Ports): Si
     lead: () => () => {
       watched = undefined;
     },
-    async reconcile({ each, signal }: Round): Promise<void> {
+    async reconcile({ each, signal }: Round): Promise<number | undefined> {
       const { nodes = [], reachable } = cluster.seen() ?? {};
-      if (!reachable) return;
+      if (!reachable) return undefined;
       const seen = await bucketCopy(picture, "seen");
       const broken = new Map<string, Watched>();
       for (const node of nodes) {
@@ -149,7 +149,9 @@ export function crashedPodsController(runtime: RuntimeContext, ports: Ports): Si
       } finally {
         watched = broken;
       }
+      return broken.size > 0 ? undefined : resyncMs;
     },
     problems: async () => watched && findProblems(watched, clock.mono()),
   };
+  return withRest({ clock, inputs: [...storeChanges(runtime), nodeChanges(observed)], settles: true }, controller);
 }

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { minutes } from "#test/bench/hall/rig.ts";
+import { inHall, passingFault } from "#test/bench/hall/small.ts";
+
+test(
+  "a card that keeps failing gets each restart once, and its pod runs elsewhere when it goes out of service",
+  inHall(1, async (hall) => {
+    const box = hall.box(1);
+    for (const _ of [1, 2]) expect(await passingFault(hall, box, 48)).toBe(true);
+    box.gpus.fail({ xid: 48, curedBy: "reboot" });
+    await hall.clock.sleep(3 * minutes);
+    expect([hall.runs(box), box.did.reboot, box.did.off]).toEqual([true, 1, 1]);
+  }),
+);
+
+test(
+  "a crashed pod that must stay is named in one ringing message",
+  inHall(1, async ({ box, clock, rings }) => {
+    box(1).pods = box(1).pods.map((pod) => (pod.risk ? { ...pod, blockedBy: "finetune" } : pod));
+    box(1).gpus.fail({ xid: 54, curedBy: "never" });
+    await clock.sleep(20 * minutes);
+    const texts = rings.map(({ text }) => text);
+    expect(texts.filter((text) => text.includes("work-g001 (a PodDisruptionBudget"))).toHaveLength(1);
+  }),
+);
