@@ -1,4 +1,5 @@
-import { type AttentionEntry, createRuns, type EventStore, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
+import { hourMs, type AttentionEntry, createRuns, type EventStore, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Site } from "./invariants.ts";
 
@@ -17,19 +18,31 @@ export interface Shown {
   readonly workloads: readonly AttentionEntry[];
   /** Drift and past outages. */
   readonly drift: readonly AttentionEntry[];
+  /** The machines whose problems may be news, according to `isQuietRepair`. */
+  readonly quietRepairs?: ReadonlySet<string>;
   /** When the history began, on the wall clock. */
   readonly begunAt: number;
   /** Since when at least one process of Lightsout has run without a break. The list cannot change while none runs. */
   readonly attendedSince: number;
 }
 
+/** Whether a worker is truly out for repair with no pod stuck on it. A cordon alone explains an hour of downtime. */
+export function isQuietRepair({ facts, isReady, name, node, pods }: FakeMachine, downMs: number, { observed }: Pick<Site, "observed">): boolean {
+  const isCordoned = node.unschedulable && node.cordonedBy === undefined;
+  const isOut = observed.holds.has(name) || (isCordoned ? downMs < hourMs + behindMs : keepsGpuPodsOff(node));
+  const hasStuckPod = !isReady() && pods.some(({ daemonSet, evicted, owner }) => !daemonSet && (!evicted || owner?.startsWith("StatefulSet/")));
+  return facts.role === "worker" && isOut && !hasStuckPod;
+}
+
+/** The entries that tell people about a machine. News counts only during a repair. */
+export const entriesAbout = (machine: string, { attention, quietRepairs }: Pick<Shown, "attention" | "quietRepairs">): AttentionEntry[] =>
+  attention.filter(({ machines, outForRepair, severity }) => machines.includes(machine) && (severity !== "news" || (outForRepair && quietRepairs?.has(machine))));
+
 /** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
-export function askedAbout(machine: string, { attention, begunAt, runs }: Shown, since: number): string | undefined {
+export function askedAbout(machine: string, { begunAt, runs, ...shown }: Shown, since: number): string | undefined {
   // The entry of a lost control plane says that its recovery has begun, and asks for nothing. Those of readiness and of parts do
   // not say that it is down.
-  const about = attention.filter(
-    ({ id, machines, severity }) =>
-      severity !== "news" && !/^(control-plane\/|hardware\/|unprotected\/|quorum$)/.test(id) && machines.includes(machine),
+  const about = entriesAbout(machine, shown).filter(({ id }) => !/^(control-plane\/|hardware\/|unprotected\/|quorum$)/.test(id),
   );
   // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it, or
   // if its run had taken the machine out of service already.
@@ -104,6 +117,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { hypervisors,
     lost: ({ machines }) => isBlind() || some(machines, ({ node, reports }) => !reports() || !node.exists),
     bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns, name }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns() || hasBrokenRoute(name)),
     cordon: ({ machines }) => isBlind() || some(machines, ({ node }) => node.unschedulable),
+    "cordoned-down": ({ machines }) => isBlind() || some(machines, ({ isReady, node }) => node.unschedulable && !isReady()),
     taint: ({ machines }) => isBlind() || some(machines, ({ node }) => node.taintedAt !== undefined),
     running: ({ machines }) => isBlind() || some(machines, ({ up }) => up()),
     "host-down": ({ machines }) => some(machines, ({ bmc }) => bmc.silent) || machines.some(hasBrokenRoute),

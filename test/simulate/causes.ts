@@ -2,7 +2,7 @@ import { noGpuPods } from "#adapters/cluster/port.ts";
 import type { AttentionEntry } from "#events";
 import type { FakeMachine, Sickness, SicknessKind } from "#functions/testing/mod.ts";
 import { hasMoved } from "#functions/testing/symptoms.ts";
-import type { Shown } from "./attention.ts";
+import { entriesAbout, type Shown } from "./attention.ts";
 import type { Site } from "./invariants.ts";
 import { ago } from "./story.ts";
 
@@ -106,10 +106,10 @@ export function createCauseJudge(site: Site) {
           });
       }
     },
-    read({ attention, runs }: Shown): string | undefined {
+    read({ runs, ...shown }: Shown): string | undefined {
       for (const [machine, { causes, since }] of troubles) {
         const box = world.machine(machine);
-        const entries = attention.filter(({ machines, severity }) => severity !== "news" && machines.includes(machine));
+        const entries = entriesAbout(machine, shown);
         // A failed service is true also where it takes no GPU away, and may be why a taint stays.
         const failed = box.sickness.of("failed-extension")?.service;
         const hidesTaint = (text: string) => failed && text.includes(failed) && causes.every(({ is }) => is === "startup-taint");

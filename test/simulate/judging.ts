@@ -3,7 +3,7 @@ import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
 import { allClearIsTrue } from "./all-clear.ts";
-import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
+import { askedAbout, isQuietRepair, createListJudge, runsIn, type Shown } from "./attention.ts";
 import type { CapacityJudge } from "./capacity.ts";
 import { createCauseJudge, namesItsCause } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
@@ -134,7 +134,9 @@ export async function keepJudging(judging: Judging): Promise<void> {
     await workloadJudge.look(isCalm && isSeen);
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [], workloads = [] } = Object.groupBy(await attention.all(), groupOf);
+    const repairs = world.machines().filter((box) => isQuietRepair(box, now - (down.get(box.name)?.since ?? now), { observed }));
     const shown: Shown = {
+      quietRepairs: new Set(repairs.map(({ name }) => name)),
       runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
       incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),

@@ -5,7 +5,7 @@ import { operatorOf } from "../../scaling/operator.ts";
 
 const start = () => startSite({ planes: 0, adapt: only(["recovery", "cordons", "attention"]) });
 
-test("someone else's cordon stays, and is listed from four hours on, across a restart", async () => {
+test("someone else's cordon stays, is news from four hours on across a restart, and alerts after a reboot", async () => {
   const site = await start();
   const box = site.box("w-01");
   box.node.unschedulable = true;
@@ -15,11 +15,39 @@ test("someone else's cordon stays, and is listed from four hours on, across a re
   expect(await site.entriesWithoutNews()).toEqual([]);
   await site.restart();
   await site.pass(15);
-  const commands = ["kubectl uncordon w-01", 'lightsout hold w-01 --reason "cordoned on purpose"'];
-  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "foreign-cordon", machines: ["w-01"], commands }]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
+  expect((await operatorOf(site).attention()).filter(({ kind }) => kind === "foreign-cordon")).toMatchObject([{ severity: "news" }]);
+
+  box.press("off");
+  await site.pass(3);
+  box.press("on");
+  await site.pass(10);
+  expect(await site.entriesWithoutNews()).toEqual([]);
+  await site.pass(15);
+  const commands = ["kubectl uncordon w-01", "lightsout why w-01"];
+  const why = expect.stringContaining("w-01 has rebooted since, and is healthy");
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "foreign-cordon", machines: ["w-01"], why, commands }]);
   expect(box.did.uncordon).toBe(0);
-  await site.say("hold-requested", { scope: "machine", name: "w-01", reason: "cordoned on purpose" });
+  await site.say("hold-requested", { scope: "machine", name: "w-01", reason: "burn-in" });
   await site.pass(2);
+  expect(await site.entriesWithoutNews()).toEqual([]);
+});
+
+test("a cordon alerts for a pod that fits only there, and stays listed when that pod is gone", async () => {
+  const site = await start();
+  const { node } = site.box("w-01");
+  Object.assign(node, { unschedulable: true, labels: { ...node.labels, disk: "fast" } });
+  site.world.workloads.set("too-large", { replicas: 1, cpu: 10_000 });
+  await site.pass(250);
+  expect(await site.entriesWithoutNews()).toEqual([]);
+  site.world.workloads.set("db", { replicas: 1, nodeSelector: { disk: "fast" } });
+  await site.pass(15);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ why: expect.stringContaining("default/db-0 is waiting, and fits only on w-01") }]);
+  site.world.workloads.set("db", { replicas: 0 });
+  await site.pass(15);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "foreign-cordon" }]);
+  node.unschedulable = false;
+  await site.pass(3);
   expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
