@@ -34,9 +34,11 @@ const machinesOf = (problem: Problem, { holds }: SiteRecords): readonly string[]
     ? holds.filter(({ name, scope }) => scope === "machine" && problem.subject === `${scope}/${name}`).map(({ name }) => name)
     : problem.machines;
 
-function mayComeFromWork({ kind, run }: Problem, machine: string, site: SiteRecords): boolean {
-  // Whoever has requested a run expects its questions.
-  if (kind === "question") return runsOf(machine, site).some((one) => one.run === run && builtinTypeOf(one.event) === nodeLost.type);
+/** Whoever has requested a run expects its questions, so only those of an automatic recovery can wait. */
+const isAskedByRecovery = ({ machines, run }: Problem, site: SiteRecords): boolean =>
+  machines.flatMap((machine) => runsOf(machine, site)).some((one) => one.run === run && builtinTypeOf(one.event) === nodeLost.type);
+
+function mayComeFromWork({ kind }: Problem, machine: string, site: SiteRecords): boolean {
   if (kind === "sick") return site.diagnoses?.get(machine)?.is === "intermittent" && site.repairs?.get(machine)?.isCordoned === true;
   const { duringRepair } = traitsOf(kind);
   return (
@@ -54,6 +56,7 @@ export function repairFields(
   return (problem) => {
     const machines = machinesOf(problem, site);
     if (machines.length === 0 || !machines.every((machine) => repairs?.has(machine) && mayComeFromWork(problem, machine, site))) return {};
+    if (problem.kind === "question" && !isAskedByRecovery(problem, site)) return {};
     // A fan that failed before the shutdown would otherwise alert people again at each boot.
     const isOlder = traitsOf(problem.kind).duringRepair === "expected-while-down" && alerting.has(problemId(problem));
     const isQuiet = !isOlder && machines.every((machine) => repairs?.get(machine)?.isQuiet);

@@ -30,10 +30,7 @@ const listEveryMs = 10 * minuteMs;
 
 const isHealthy = ({ health, node }: MachineFacts): boolean => node?.ready === "true" && health?.trouble?.downSince === undefined;
 
-function looksRepaired({ node, now }: MachineFacts, { bootId }: CordonRecord): boolean {
-  const hasJustBooted = Math.abs(now - Date.parse(node?.readySince ?? "")) < afterBootMs;
-  return Boolean(bootId) && node?.bootID !== bootId && !hasJustBooted;
-}
+const hasRebooted = ({ node }: MachineFacts, { bootId }: CordonRecord): boolean => Boolean(bootId) && node?.bootID !== bootId;
 
 /** Returns a function that finds a waiting pod which fits only on a cordoned Node. */
 function waitingPodFinder({ nodes, pending }: Load, selects: Scheduling["selects"]): (node: string) => PendingPod | undefined {
@@ -55,6 +52,8 @@ export function findLastingCordons(runtime: RuntimeContext, ports: Ports): (node
   const { clock, picture } = runtime;
   const { inventory, scheduling } = ports;
   const listLoad = cached(clock, async () => scheduling.list?.(timeoutOn(clock, 10_000)).catch(ignoreDeviceFailure), listEveryMs);
+  /** When each cordoned Node was last seen not Ready, for `afterBootMs`. */
+  const recentlyDown = new Map<string, number>();
 
   /** A problem that has alerted people stays until its cordon ends, so that the next reboot or pod does not alert them again. */
   async function readAlerted(): Promise<ReadonlySet<string>> {
@@ -74,6 +73,8 @@ export function findLastingCordons(runtime: RuntimeContext, ports: Ports): (node
     }));
 
   return async (nodes) => {
+    for (const [machine, { ready }] of nodes) if (ready !== "true") recentlyDown.set(machine, clock.mono());
+    for (const [machine, at] of recentlyDown) if (clock.mono() - at >= afterBootMs) recentlyDown.delete(machine);
     const records = cordonRecord.allIn(await bucketCopy(picture, "seen"));
     const lasting = records.filter(({ machine, since }) => nodes.has(machine) && clock.now() - since >= lastingHours * hourMs);
     if (lasting.length === 0) return [];
@@ -90,7 +91,8 @@ export function findLastingCordons(runtime: RuntimeContext, ports: Ports): (node
     const cordons = unexplained.map(({ facts, record }) => {
       const { machine, since } = record;
       const pod = waitingFor?.(facts.machine.node);
-      const repaired = isHealthy(facts) && looksRepaired(facts, record) ? `${machine} has rebooted since, and is healthy` : undefined;
+      const looksRepaired = isHealthy(facts) && hasRebooted(facts, record) && !recentlyDown.has(machine);
+      const repaired = looksRepaired ? `${machine} has rebooted since, and is healthy` : undefined;
       const cause = pod ? `The pod ${pod.name} is waiting, and fits only on ${machine}` : repaired;
       return { machine, since: new Date(since).toISOString(), why: cause ?? usual, alerts: cause !== undefined || alerted.has(machine) };
     });

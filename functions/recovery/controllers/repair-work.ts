@@ -23,6 +23,13 @@ const keptMs = { empty: 10 * minuteMs, occupied: minuteMs / 2 };
 
 const isUp = ({ incident, node }: MachineFacts): boolean => node?.ready === "true" && !incident;
 
+const bootMs = 15 * minuteMs;
+
+function isBooting(facts: MachineFacts): boolean {
+  const { now, power } = facts;
+  return !isUp(facts) && power?.state === "on" && Math.abs(now - Date.parse(power.since ?? "")) < bootMs;
+}
+
 function isOverdue(facts: MachineFacts, out: OutForRepair): boolean {
   const { health, incident, node, now } = facts;
   if (!isMerelyCordoned(out) || !shouldServe(facts) || isUp(facts)) return false;
@@ -47,6 +54,7 @@ export function findRepairWork(
   const { cluster, inventory, storage } = sources.ports;
   const { clock } = sources.runtime;
   const answers = new Map<string, { readonly until: number; readonly isEmpty: boolean }>();
+  let before: ReadonlyMap<string, RepairWork> = new Map();
   let storageNodes: ReadonlyMap<string, string> | undefined;
   const refreshStorage = cached(
     clock,
@@ -96,11 +104,15 @@ export function findRepairWork(
       if (index % 256 === 255) await pause();
       const facts = factsOf(machine);
       const out = outForRepairOf(facts);
+      // A repair can end before its last boot does: a new GPU is noticed early, and people release a machine when they have started it.
+      const isReturning = !out && before.get(machine.name)?.isQuiet && isBooting(facts);
+      if (isReturning) found.set(machine.name, { isQuiet: await isQuiet(facts, deadline) });
       if (!out) continue;
       const isCordoned = facts.node?.unschedulable === true;
       found.set(machine.name, { isQuiet: await isQuiet(facts, deadline), isOverdue: isOverdue(facts, out), isCordoned });
     }
     for (const machine of answers.keys()) if (!found.has(machine)) answers.delete(machine);
+    before = found;
     return found;
   };
 }

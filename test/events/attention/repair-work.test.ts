@@ -9,23 +9,25 @@ const reportOf = async ({ type }: SmallHall, options: string) => JSON.parse((awa
 
 test(
   "work on drained machines alerts nobody, with or without a hold, and they are recovered afterwards",
-  inHall(3, async (hall) => {
+  inHall(4, async (hall) => {
     const { box, clock, lightsout, type, until } = hall;
-    for (const number of [1, 2]) kubectlDrain(box(number));
+    const drained = [box(1), box(2), box(4)];
+    drained.forEach(kubectlDrain);
     await type("lightsout power off g003");
     await clock.sleep(5 * minutes);
     await type('lightsout hold g002 g003 reserve-2 --reason "new fan"');
     box(3).feed(false);
-    const visits = Promise.all([visit(hall, box(1), () => undefined), visit(hall, box(2), () => undefined)]);
+    const visits = Promise.all(drained.map((one) => visit(hall, one, () => undefined)));
     for (let minute = 0; minute < 27; minute += 3) {
       const status = await lightsout.status();
-      expect(status, status.summary).toMatchObject({ ok: true, machines: { serving: 5, notServing: 2, off: 1, outForRepair: 4 } });
+      expect(status, status.summary).toMatchObject({ ok: true, machines: { serving: 5, notServing: 3, off: 1, outForRepair: 5 } });
       await clock.sleep(3 * minutes);
     }
     expect((await type("lightsout status")).out).toMatch(/g001 +3\dm.* cordoned by someone else.*reserve-2 .*new fan \(still serving\)/s);
     box(3).feed(true);
-    expect(await visits).toEqual([0, 0]);
-    for (const command of ["release g003", "power on g003"]) await type(`lightsout ${command}`);
+    expect(await visits).toEqual([0, 0, 0]);
+    await clock.sleep(2 * minutes);
+    for (const command of ["release g002", "release g003", "power on g003"]) await type(`lightsout ${command}`);
     await clock.sleep(10 * minutes);
     box(1).node.unschedulable = false;
     await clock.sleep(10 * minutes);
@@ -43,7 +45,7 @@ test(
     die(box(1));
     await clock.sleep(1.5 * hours);
     const alerts = leads(hall);
-    expect(alerts.filter((lead) => /g002 is out of service|g001 is quarantined/.test(lead))).toHaveLength(2);
+    expect(alerts).toEqual([expect.stringContaining("g002 is out of service"), expect.stringContaining("g001")]);
     const { machines, outForRepair } = await lightsout.status();
     expect(machines).toMatchObject({ total: 7, serving: 5, notServing: 2, outForRepair: 2 });
     expect(outForRepair.map(({ reason }) => reason)).toEqual(["gpu", "quarantine"]);
