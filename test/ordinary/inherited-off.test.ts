@@ -148,3 +148,15 @@ test("a VM inherits no Off from a plug that has passed no drill", () =>
     await pass(6 * minutes);
     expect([...tainted]).toEqual([]);
   }));
+
+test.for([true, false])("the cut of a host's plug fences its VMs only if the plug had a load (%s)", (hasLoad) =>
+  withHosts({ declaredHosts: { pve1: plug } }, async (rig) => {
+    if (!hasLoad) rig.pve1.outlets[0].feeds = "nothing";
+    rig.pve1.isolate();
+    await rig.pass(4 * minutes);
+    await approve(rig);
+    await rig.pass(2 * minutes);
+    expect(rig.pve1.writes.map(({ verb }) => verb)).toContain("mains-off");
+    expect(rig.tainted.has("w-01")).toBe(hasLoad);
+  }),
+);

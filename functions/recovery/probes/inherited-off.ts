@@ -5,18 +5,23 @@ import { type Activity, noMains, type PowerStatus, type Powers } from "#adapters
 import {
   type BaseContext,
   cached,
+  createRuns,
+  type EventStore,
   ifAnswered,
   isDistrusted,
   isMissedReading,
+  lastAct,
   memoize,
   type PowerSeen,
   powerRecord,
+  readJournal,
   type VmHost,
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { lastRenewal } from "../../shared/fleet/leases.ts";
 import { unprovenNow, whatAnswersOn } from "../../shared/probes/mains.ts";
 import { judgeIdentity } from "../../shared/rules/identity.ts";
+import { afterCut, fieldsOf } from "../../shared/rules/journals.ts";
 import type { Renewal } from "../../shared/rules/storms.ts";
 
 type Sources = Pick<Ports, "cluster" | "drills" | "inventory" | "mains" | "os" | "power">;
@@ -39,11 +44,30 @@ function renewalTime(renewal: Renewal | undefined, timestamp = ""): number {
 const hasOutlived = (renewedAt: number, host: PowerSeen | undefined): boolean =>
   host?.state === "off" && renewedAt - Date.parse(host.since ?? "") > clockSkewMs;
 
+/** Whether Lightsout has turned the host's outlets off without measuring a load. The host may then be running on another socket. */
+async function wasCutWithoutLoad(host: string, store: EventStore): Promise<boolean> {
+  for await (const { subject } of createRuns(store).newest(host)) {
+    const { entries } = await readJournal(store, subject);
+    const act = lastAct(entries, (verb) => verb === "mains-off" || verb === "mains-on");
+    if (!act) continue;
+    const later = entries.slice(entries.indexOf(act));
+    const hadLoad = later.some((entry) => entry.is === "done" && entry.step.endsWith(afterCut) && fieldsOf(entry.result).hadLoad);
+    return act.verb === "mains-off" && !hadLoad;
+  }
+  return false;
+}
+
 /** Outlets cannot tell which machine they feed, so they prove Off only after a drill. */
-async function isProvenOff(host: Machine, seen: PowerSeen | undefined, ports: Sources, signal: AbortSignal | undefined): Promise<boolean> {
+async function isProvenOff(
+  host: Machine,
+  seen: PowerSeen | undefined,
+  ports: Sources,
+  store: EventStore,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   const { raw, state } = await ports.power.of(host.name).state(signal);
   if (state !== "off") return false;
-  if (raw === noMains) return (await unprovenNow(host.name, ports, signal)) === undefined;
+  if (raw === noMains) return (await unprovenNow(host.name, ports, signal)) === undefined && !(await wasCutWithoutLoad(host.name, store));
   return wasIdentified(host, seen) && !isDistrusted(seen, true);
 }
 
@@ -65,7 +89,7 @@ export function withInheritedOff(ports: Sources, runtime: BaseContext): Powers {
     const [life, node] = await Promise.all([Promise.all([lifeOf(vm)(), lifeOf(host.name)()]), cluster.node(vm, signal)]);
     const renewedAt = renewalTime(lastRenewal(runtime, vm), node?.leaseRenewed);
     if (life.some((service) => service !== undefined) || hasOutlived(renewedAt, hostSeen)) return undefined;
-    if (!(await isProvenOff(host, hostSeen, ports, signal))) return undefined;
+    if (!(await isProvenOff(host, hostSeen, ports, store, signal))) return undefined;
 
     const now = await power.of(vm).placement?.(signal);
     const isStillThere = now?.isQuorate === true && now.hostState === "offline" && hostOf(now.host)?.name === host.name;

@@ -27,7 +27,7 @@ export async function lookBeforeCut(machine: string, ports: Looking, signal: Abo
     servingNodes(machine, ports, signal).catch(onDeviceFailure(null)),
     drawsPower(machine, ports, signal),
   ]);
-  return { others, draws: others !== null && draws };
+  return { others, draws };
 }
 
 /** Whether a meter shows a load at every outlet of the machine. */

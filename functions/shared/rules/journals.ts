@@ -10,6 +10,9 @@ export const hasDone = (entries: readonly Entry[], step: string): boolean =>
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
 
+/** The first step after outlets are switched off. Its result has `hadLoad`, and its name can have a prefix. */
+export const afterCut = "note the leases of the others";
+
 /** The step that records whether Talos was silent before the machine was shut down without it. Its name can have a prefix. */
 export const silentTalosStep = "check whether Talos is silent";
 

@@ -13,7 +13,7 @@ import {
 import type { PublicPorts } from "../define/define.ts";
 import { type BeforeCut, lookBeforeCut, lookWithoutMains, servingNodes } from "../probes/cut.ts";
 import { askBmc, outletIds, outletStates, requireOutlets, unprovenNow } from "../probes/mains.ts";
-import { cutQuestion } from "../rules/journals.ts";
+import { afterCut, cutQuestion } from "../rules/journals.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { type HowToCut, restoreMains, switchOutletsOff } from "./outlets.ts";
@@ -142,11 +142,12 @@ async function withdrawRevivalIfPowered(machine: string, step: Step, ports: Powe
 }
 
 async function checkCut(machine: string, before: BeforeCut | null, isRevival: boolean, step: Step, ports: PowerCutPorts) {
-  const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
+  const { draws, hadCluster, renewals } = await step.read(afterCut, async (signal) => {
     // A Node stays Ready for some seconds after its machine has lost power, so even a late reading may still list a Node that was hit.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(onDeviceFailure(null)));
     const renewals = others && (await leasesOf(others, ports, signal).catch(onDeviceFailure(null)));
-    return { draws: before?.draws ?? false, hadCluster: others !== null, renewals };
+    const hadLoad = before?.draws ?? false;
+    return { hadLoad, draws: hadLoad && before?.others !== null, hadCluster: others !== null, renewals };
   });
   const facts = ports.inventory.machine(machine);
   const offMs = Math.max(milliseconds(facts.offFor), isCutByOutlets(facts) ? 0 : bmcDrainedMs);
