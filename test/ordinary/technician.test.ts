@@ -187,3 +187,15 @@ test("foundOff: power-on starts a machine after a long power failure, because no
     await until(() => serves(box));
     expect(sent()).toEqual(["power-on"]);
   }));
+
+test("a requested power cycle does not cut a boot that only a slow BMC shows", () =>
+  play({}, async ({ box, devices, pass, sent, type }) => {
+    devices.set({ requestMs: 2500 });
+    box.hang();
+    await type("lightsout power cycle w-01 --hard --yes");
+    await pass(0.5);
+    box.press("off");
+    box.press("on");
+    await pass(4);
+    expect([sent(), serves(box)]).toEqual([[], true]);
+  }));

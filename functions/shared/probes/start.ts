@@ -29,6 +29,9 @@ export type BootSeen = {
 const lookMs = 4500;
 /** A working cluster responds within this time, and then the machine itself need not be asked. */
 const clusterMs = 1000;
+/** A slow BMC answers within this time, even behind other requests. */
+const slowBmcMs = 30_000;
+const powerAttempts = 3;
 
 /** The reading, or `null` if it fails or is late. */
 async function orNull<Value>(read: () => Promise<Value | undefined>, soon: AbortSignal): Promise<Value | null> {
@@ -42,14 +45,22 @@ export async function lookAtBoot(machine: string, ports: Witnesses & Pick<Public
   const ofNode = orNull(async () => (await ports.cluster.node(machine, soon))?.bootID, soon);
   const unlessKnown = async () =>
     (await orNull(() => ofNode, withTimeout(signal, clusterMs))) === null ? await askOs(machine, ports, signal, soon) : null;
-  const [bootId, power, os] = await Promise.all([ofNode, askPower(machine, ports, signal), unlessKnown()]);
+  const [bootId, power, os] = await Promise.all([ofNode, askPower(machine, ports, soon), unlessKnown()]);
   if (bootId !== null || os === null) return { bootId, power };
   const lastSeen = ports.cluster.seen()?.nodes.find((node) => node.machine === machine)?.bootID || null;
   return { bootId, power, os: { ...os, at: ports.history.now(), lastSeen } };
 }
 
-export async function askPower(machine: string, { power }: Witnesses, signal: AbortSignal): Promise<ByPower> {
-  const soon = withTimeout(signal, lookMs);
+/** Reads the power for a comparison with `then`. A timeout does not rule out a restart, so a reset time that is missed is read again. */
+export async function askPowerAgain(machine: string, then: ByPower, ports: Witnesses, signal: AbortSignal): Promise<ByPower> {
+  for (let attempt = 1; ; attempt += 1) {
+    const now = await askPower(machine, ports, withTimeout(signal, slowBmcMs));
+    const isMissed = then.lastReset !== null && (now.state === null || now.lastReset === null);
+    if (!isMissed || attempt === powerAttempts) return now;
+  }
+}
+
+async function askPower(machine: string, { power }: Witnesses, soon: AbortSignal): Promise<ByPower> {
   const [state, lastReset] = await Promise.all([
     orNull(async () => (await power.of(machine).state(soon)).state, soon),
     orNull(() => power.of(machine).lastReset(soon), soon),

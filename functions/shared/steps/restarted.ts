@@ -1,6 +1,6 @@
 import { DeviceError, restartedBy, restartedOtherwise } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
-import { askOs, askPower, askUptimeMs, type BootSeen, type ByPower } from "../probes/start.ts";
+import { askOs, askPowerAgain, askUptimeMs, type BootSeen, type ByPower } from "../probes/start.ts";
 import { givesSign } from "./alive.ts";
 
 /** Says who has restarted a machine since the request was made; `undefined` if nobody has. */
@@ -14,13 +14,17 @@ export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;
  * @param order the position of the request among all events, and what was known of the machine's boot at that time
  */
 export function startedSince(machine: string, order: BootSeen & { readonly position: number }, ports: Ports): StartedSince {
+  let then: BootSeen = order;
   return async (signal) => {
     const last = await ports.history.started(machine);
     if (last && last.position >= order.position) return restartedBy(last.run, machine);
     // When the request was made, the run `last` had already powered the machine on and was waiting for its return.
     const byRun = last?.ended !== undefined && last.ended >= order.position ? restartedBy(last.run, machine) : undefined;
     if (byRun && order.bootId === null && (await givesSign(machine, ports, signal))) return byRun;
-    return (await showsStart(machine, order, ports, signal)) ? (byRun ?? restartedOtherwise(machine)) : undefined;
+    const power = then.power && (await askPowerAgain(machine, then.power, ports, signal));
+    // A slow BMC misses the short reading at the time of the request, so its first answer is compared with later ones.
+    if (power && then.power?.lastReset === null) then = { ...then, power: { ...then.power, lastReset: power.lastReset } };
+    return (await showsStart(machine, then, power, ports, signal)) ? (byRun ?? restartedOtherwise(machine)) : undefined;
   };
 }
 
@@ -41,10 +45,16 @@ export const orUpSince =
   };
 
 /** Whether the Node, Talos, the BMC or a sign of life shows a start since `then`. A boot id from the machine itself overrules the others. */
-async function showsStart(machine: string, then: BootSeen, ports: Ports, signal: AbortSignal): Promise<boolean> {
+async function showsStart(
+  machine: string,
+  then: BootSeen,
+  power: ByPower | undefined,
+  ports: Ports,
+  signal: AbortSignal,
+): Promise<boolean> {
   const known = [then.bootId, then.os?.bootId, then.os?.lastSeen].filter((id) => typeof id === "string");
   const isNew = (id: string) => known.length > 0 && !known.includes(id);
-  const [node, power] = await Promise.all([nodeIfReachable(machine, ports, signal), then.power && askPower(machine, ports, signal)]);
+  const node = await nodeIfReachable(machine, ports, signal);
   if (node && isNew(node.bootID)) return true;
   const byPower = then.power !== undefined && power !== undefined && wasStarted(then.power, power);
   const isFresh = then.os !== undefined && ports.history.now() - then.os.at < askAgainMs;
