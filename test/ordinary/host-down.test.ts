@@ -117,3 +117,14 @@ test("a healthy host is not blamed for the silence of a VM that has just been mo
     expect((await powerRecord.get(store, "w-01")).host.name).toBe("pve1");
     expect(await idsOf(rig)).toEqual(["host-down/pve1"]);
   }));
+
+test("no power cycle is suggested for a control plane that boots with its host", () =>
+  withHosts({ declaredHosts: { pve1: {} }, layout: { hosts: { pve1: ["cp-01", "w-01"] }, onboot: true } }, async (rig) => {
+    rig.pve1.feed(false);
+    await rig.pass(7.5 * minutes);
+    rig.pve1.feed(true);
+    await rig.until(() => {
+      expect(allMessages(rig)).not.toContain("power cycle cp-01");
+      return serves(rig.box);
+    });
+  }));

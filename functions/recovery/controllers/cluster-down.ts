@@ -5,6 +5,7 @@ import {
   type LedgerEntry,
   lightsout,
   listed,
+  minuteMs,
   type Place,
   type Problem,
   patienceMs,
@@ -16,19 +17,22 @@ import {
 import { quorumLoss } from "../../control-plane/controllers/etcd-problems.ts";
 import { apiOutageRecord, lastEtcdReading, type MemberState } from "../../shared/records/control-plane.ts";
 
+/** For this long after its host has returned, a VM may be booting although no start is recorded yet. */
+const guestBootMs = 2 * minuteMs;
+
 /** Adds the control planes that do not respond, and what happens to each. */
 function withSilent(
   problem: Problem,
   silent: readonly (readonly [string, MemberState])[],
-  hasSilentHost: (machine: string) => boolean,
+  waitsForHost: (machine: string) => boolean,
 ): Problem {
   const machines = silent.map(([machine]) => machine);
   if (machines.length === 0) return problem;
   const runs = new Set(silent.flatMap(([, { recoveredBy }]) => recoveredBy ?? []));
   // A forced power cycle would interrupt the boot of a machine that has started, or is being recovered.
   const waiting = silent.flatMap(([machine, { isBooting, recoveredBy }]) => (recoveredBy === undefined && !isBooting ? machine : []));
-  // A VM cannot be switched without its host.
-  const { guests = [], others: [unattended] = [] } = Object.groupBy(waiting, (machine) => (hasSilentHost(machine) ? "guests" : "others"));
+  // A VM cannot be switched without its host, and boots when the host returns.
+  const { guests = [], others: [unattended] = [] } = Object.groupBy(waiting, (machine) => (waitsForHost(machine) ? "guests" : "others"));
   const askedBy = silent.find(([, { awaits }]) => awaits === "approval")?.[1].proposal?.run;
   const { hands: _, ...withoutHands } = problem;
   return {
@@ -77,12 +81,16 @@ export async function clusterDown(
   const isMeantOff = (name: string): boolean => off.some(({ machine }) => machine === name);
   const silent = Object.entries(outage?.members ?? {}).filter(([name, { note }]) => note !== undefined && !isMeantOff(name));
   const seen = await bucketCopy(picture, "seen");
-  const hasSilentHost = (name: string): boolean => !placeOf(name)?.mains && silentHostOf(powerRecord.in(seen, name)) !== undefined;
-  if (off.length === 0) return withSilent(unexplained, silent, hasSilentHost);
+  const waitsForHost = (name: string): boolean => {
+    const power = powerRecord.in(seen, name);
+    const hasJustReturned = Math.abs(clock.now() - Date.parse(power?.hostOutage?.endedAt ?? "")) < guestBootMs;
+    return hasJustReturned || (!placeOf(name)?.mains && silentHostOf(power) !== undefined);
+  };
+  if (off.length === 0) return withSilent(unexplained, silent, waitsForHost);
   const names = off.map(({ machine }) => machine).toSorted();
   const served = await createSeenHealthy(await picture.read(), clock).all();
   const all = new Set([...names, ...served.keys().filter(isControlPlane)]);
-  if (2 * off.length < all.size) return withSilent(unexplained, silent, hasSilentHost);
+  if (2 * off.length < all.size) return withSilent(unexplained, silent, waitsForHost);
 
   const { hands: _, ...problem } = unexplained;
   const shed = off.flatMap(({ machine, shed }) => (shed ? machine : [])).toSorted();
