@@ -1,7 +1,7 @@
 // The one place that chooses what a person should do next about a machine.
 import { builtinTypeOf } from "../catalogue/shadowing.ts";
 import { commandText, lightsout } from "../problems/command.ts";
-import { type Advice, needsPerson } from "../problems/suggestion.ts";
+import { type Advice, needsPerson, withCommands } from "../problems/suggestion.ts";
 import { crashedStep } from "../runs/interruptions.ts";
 import { hypervisorApproval } from "../runs/named-approval.ts";
 import { runText } from "../runs/run-words.ts";
@@ -125,9 +125,17 @@ export function leaveOffText(machine: string): string {
   return `Leave ${machine} off while it is confirmed off. Before you start it, run ${withdraw}`;
 }
 
+/** After a declined or cancelled recovery, and in a mass failure, the pods stay stuck until a recovery is requested. */
+function withRecover(advice: Advice, machine: string, site: SiteRecords): Advice {
+  const { ended, isRequested, state } = site.incidents.get(machine) ?? {};
+  const isHeldUp = ended !== undefined || (site.paused?.has(machine) && site.attested.has(machine) && !isRequested);
+  if (state !== "open" || !isHeldUp || site.isObserved?.(machine)) return advice;
+  return withCommands({ ...advice, hands: `${advice.hands}. To free its pods, request a recovery` }, lightsout("recover", machine));
+}
+
 const ifAttested: Rule = (machine, site) => {
   const counts = site.attested.has(machine) && !runsOf(machine, site).some(isRestarting);
-  return counts && isDown(machine, site) ? manualStep("leave-off", leaveOffText(machine), machine) : undefined;
+  return counts && isDown(machine, site) ? withRecover(manualStep("leave-off", leaveOffText(machine), machine), machine, site) : undefined;
 };
 
 /** A cordon or a taint can be removed only once the machine is back, but these two marks may be why it is down. */
@@ -148,8 +156,10 @@ const ifDeviceFails: Rule = (machine, site) => {
   const doctor = lightsout("doctor");
   const canRevive = hasBmcAndOutlets(machine, site) && !isRejected(silent) && !failedRevival(site.ledger.get(machine), power);
   // A revival cordons the Node first, so it would wait for the Kubernetes API, which may need this machine.
-  if (!canRevive || site.areNodesStale)
-    return manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine, doctor);
+  if (!canRevive || site.areNodesStale) {
+    const check = manualStep("check-bmc", describeFailure(silent, bmc ? "its BMC" : "its outlets").hands, machine);
+    return withCommands(withRecover(check, machine, site), doctor);
+  }
   // Cutting the outlets would interrupt a boot.
   if (run?.switched && isRestarting(run)) return undefined;
   const revival = openRevivalOf(machine, site);

@@ -157,9 +157,10 @@ test("in a mass failure, a confirmation frees nothing until the recovery is requ
     await pass(6);
     expect(shown()).toContain("lightsout recover w-01");
     await type(attest);
-    await pass(11);
+    await pass(13);
     expect(box.node.taintedAt).toBeUndefined();
-    await type("lightsout recover w-02 w-01 --yes");
+    expect(shown()).toMatch(/Recovery is paused.*lightsout recover/s);
+    expect((await type("lightsout recover w-02 w-01")).exit).toBe(0);
     await pass(2);
     await expectFence();
   }));
@@ -181,3 +182,66 @@ test.for(["is terminating", "was deleted"])("the advice about a second writer wo
     expect([box.node.taintedAt, await findAlarm()]).toEqual([expect.any(Number), undefined]);
   }),
 );
+
+test("after a cancelled recovery, the phone says how to free the pods, before and after a confirmation", () =>
+  play({}, async ({ pass, pods, setCord, shown, type }) => {
+    setCord(false);
+    await pass(4);
+    await type("lightsout cancel w-01");
+    await pass(3);
+    expect(shown()).toContain("lightsout recover w-01");
+    await type(attest);
+    await pass(2);
+    expect([pods.bothRun(), shown()]).toEqual([false, expect.stringContaining("lightsout recover w-01")]);
+    await type("lightsout recover w-01");
+    await pass(3);
+    expect(pods.bothRun()).toBe(true);
+  }));
+
+test("a machine on a PiKVM that does not boot after its power cycle is fenced", () =>
+  play({ targetCan: ["on", "off", "graceful-off", "reset"], hasResetTime: false }, async ({ box, expectFence, pass, sent }) => {
+    box.host.neverBoots = true;
+    box.hang();
+    await pass(8);
+    await expectFence();
+    expect(sent()).toEqual(["force-off", "power-on"]);
+  }));
+
+test.for([
+  ["asks", "started"],
+  ["asks", "finished"],
+  ["is stalled", "started"],
+  ["is stalled", "finished"],
+  ["is stalled", "intent"],
+])("a confirmation while the recovery %s survives a crash at the next journal entry of the kind %s", ([state, kind]) => {
+  let crash: (() => void) | undefined;
+  return play(
+    { onFact: ({ is }) => is === kind && crash?.() },
+    async ({ box, lightsout, pass, pods, sent, setCord, startInstance, type }) => {
+      await type("lightsout trust w-01 ask");
+      box.hang();
+      await pass(4);
+      setCord(false);
+      if (state === "is stalled") await type("lightsout approve w-01 --yes");
+      await pass(4);
+      const olderTaints = box.did.taint;
+      crash = lightsout.kill;
+      void type(attest);
+      await pass(1);
+      crash = undefined;
+      expect([lightsout.state, box.node.taintedAt]).toEqual(["dead", undefined]);
+      const next = await startInstance("next");
+      await pass(6).finally(next.kill);
+      expect([pods.bothRun(), box.did.taint - olderTaints, sent()]).toEqual([true, 1, []]);
+    },
+  );
+});
+
+test("operators are notified if the controller that offers the fence keeps failing", () => {
+  const reconcile = () => Promise.reject(new Error("it is broken"));
+  const controller = (one) => (one.name === "manual-fences" ? { ...one, reconcile } : one);
+  return play({ sabotage: { controller } }, async ({ pass, shown }) => {
+    await pass(10);
+    expect(shown()).toMatch(/ask operators to unplug machines.*it is broken/s);
+  });
+});

@@ -11,7 +11,7 @@ import { createFakeTime, createFakeWorld, type FakeClock, type FakeMachine, type
 import { createHypervisors, type Hypervisors, hostKeys, type Layout, vmBmc } from "#test/functions/hypervisors/mod.ts";
 import { createSlowDevices, type SlowDevices } from "#test/functions/slow-devices.ts";
 import { createPhones, type OnPhone, type Phones } from "#test/simulate/phones.ts";
-import { type Process, paces, startProcess } from "#test/simulate/process.ts";
+import { type Process, paces, type Sabotage, startProcess } from "#test/simulate/process.ts";
 
 export const minutes = 60_000;
 export const tickMs = 5000;
@@ -41,6 +41,9 @@ export interface Setup {
   readonly declaredHosts?: Readonly<Record<string, object>>;
   /** False for BMCs that show no sign of a restart. */
   readonly hasResetTime?: false;
+  /** What the target's BMC turns out to support, if that is less than its kind promises. */
+  readonly targetCan?: readonly string[];
+  readonly sabotage?: Sabotage;
   readonly story?: Story;
   /** Is called for each journal entry, before its run continues. */
   readonly onFact?: (fact: Fact) => void;
@@ -55,6 +58,8 @@ export interface OrdinaryRig {
   readonly hypervisors: Hypervisors;
   readonly phones: Phones;
   readonly lightsout: Process;
+  /** Starts another instance on the same store. The caller must kill it. */
+  startInstance(name: string): Promise<Process>;
   /** Starts the stopwatch and the story. */
   begin(): void;
   elapsed(): number;
@@ -94,8 +99,12 @@ function configOf(setup: Setup, target: string): Config {
   return parseConfig(JSON.stringify(written), { file: "lightsout.yaml", folder: "/nowhere", env });
 }
 
-function worldOf(config: Config, clock: FakeClock, { bootMs = 2 * minutes, hasResetTime }: Setup): FakeWorld {
-  const machines = machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc }));
+function worldOf(config: Config, clock: FakeClock, { bootMs = 2 * minutes, hasResetTime, target = "w-01", targetCan }: Setup): FakeWorld {
+  const machines = machinesOf(config).map((machine) => ({
+    ...machine,
+    withoutBmc: !machine.bmc,
+    ...(targetCan && machine.name === target && { bmc: { ...machine.bmc, can: targetCan } }),
+  }));
   const world = createFakeWorld(clock, { machines, etcd: true });
   Object.assign(world.api, { watchMs: pace.lookMs.nodes, datesUnknownNodes: true });
   for (const { bmc, facts, host } of world.machines()) {
@@ -125,25 +134,28 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   };
   const phones = createPhones(clock, { kind: "ntfy", people: [onCall] }, (shown) => note(describeMessage(shown)));
   let typed = 0;
-  const lightsout = await startProcess({
-    name: "lightsout",
-    config,
-    time,
-    pace,
-    store: createMemoryStore({ clock }),
-    ports: hypervisors.portsOf(devices.portsOf(world, clock), clock),
-    chats: [phones.chat],
-    wallOffsetMs: 0,
-    sabotage: {},
-    log: {
-      fact(run, fact) {
-        setup.onFact?.(fact);
-        if (story) note(`  ${run.function}: ${JSON.stringify(fact).slice(0, 240)}`);
+  const store = createMemoryStore({ clock });
+  const startInstance = (name: string) =>
+    startProcess({
+      name,
+      config,
+      time,
+      pace,
+      store,
+      ports: hypervisors.portsOf(devices.portsOf(world, clock), clock),
+      chats: [phones.chat],
+      wallOffsetMs: 0,
+      sabotage: setup.sabotage ?? {},
+      log: {
+        fact(run, fact) {
+          setup.onFact?.(fact);
+          if (story) note(`  ${run.function}: ${JSON.stringify(fact).slice(0, 240)}`);
+        },
+        note: (level, message) => level !== "info" && note(`log: ${message}`),
       },
-      note: (level, message) => level !== "info" && note(`log: ${message}`),
-    },
-    onTyped: (_, deliver) => deliver(`typed-${++typed}`),
-  });
+      onTyped: (_, deliver) => deliver(`typed-${++typed}`),
+    });
+  const lightsout = await startInstance("lightsout");
   const type: Process["type"] = async (command) => {
     const result = await lightsout.type(command);
     note(`$ ${command} -> ${result ? `${result.exit}: ${result.out}` : "still running"}`);
@@ -152,7 +164,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const begin = () => {
     beganAt = clock.mono();
   };
-  return { box: world.machine(target), world, clock, devices, hypervisors, phones, lightsout, begin, elapsed, note, type };
+  return { box: world.machine(target), world, clock, devices, hypervisors, phones, lightsout, startInstance, begin, elapsed, note, type };
 }
 
 const runsOf = ({ lightsout }: OrdinaryRig) => Array.fromAsync(lightsout.worker.runs.newest());

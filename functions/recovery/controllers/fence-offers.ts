@@ -87,7 +87,7 @@ export function fenceOffersController(runtime: RuntimeContext, runs: Runs, ports
     const isWorking = run !== undefined && !isBlocked(run) && !run.switched && !(isDark && run.obligations.length > 0);
     if (isStarting ? !manualFence : isWorking && !isApproved(manualFence)) return false;
     const facts = inventory.machine(machine);
-    const hasProvingBmc = facts.bmc && !isCutByOutlets(facts) && facts.bmc.can?.includes("prove-off") !== false;
+    const hasProvingBmc = facts.bmc && !isCutByOutlets(facts) && (power?.bmc ?? facts.bmc).can?.includes("prove-off") !== false;
     const isDoubtful = power?.unproven || power?.disproved || (facts.mains && power?.state === "off");
     if (hasProvingBmc && !isDark && !isDoubtful && !hasFailed(run)) return false;
     return attestation === "confirms" || (await manualFences.obstacle(machine)) === undefined;

@@ -184,7 +184,12 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
   const tainted = new Set(nodes.filter(({ outOfService }) => outOfService).map(({ machine }) => machine));
   const isFencedByHand = async ({ name }: Machine): Promise<boolean> =>
     tainted.has(name) && manualFenceOf(await incidents.of(name))?.stage === "plug-in";
-  const lost = await filterAsync(outage.lost, async (one) => !(await isFencedByHand(one)) && !(await hasLostPower(one, blackout, sources)));
+  // A confirmation makes its machine read Off. That alone must not end a mass failure, and so start the recoveries of the others.
+  const awaitsFence = async ({ name }: Machine): Promise<boolean> =>
+    !tainted.has(name) && (await sources.settings.attestation(name, clock.now()))?.answers !== undefined;
+  const isOff = async (machine: Machine): Promise<boolean> =>
+    (await hasLostPower(machine, blackout, sources)) && !(await awaitsFence(machine));
+  const lost = await filterAsync(outage.lost, async (one) => !(await isFencedByHand(one)) && !(await isOff(one)));
   return withFailureTimes({ ...outage, lost }, nodes, sources, limits);
 }
 

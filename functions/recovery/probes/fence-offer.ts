@@ -6,7 +6,7 @@ import type { Ports } from "../../shared/define/define.ts";
 import { drawsPower } from "../../shared/probes/cut.ts";
 import { hasPowerControl } from "../../shared/probes/lost.ts";
 import { requireOutlets, unprovenNow } from "../../shared/probes/mains.ts";
-import { watchesOf } from "../../shared/probes/watcher.ts";
+import { readLost, watchesOf } from "../../shared/probes/watcher.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
 import type { LossVerdict } from "../../shared/rules/recovery/loss.ts";
 import { cannotBeCut, isVm } from "../../shared/rules/ways.ts";
@@ -41,7 +41,8 @@ export async function whyNoProof(
   if (cannotBeCut(facts) && attempt === "untried") return undefined;
   if (cannotBeCut(facts)) return attempt === "failed" ? "failed-wake" : "no-proof";
 
-  const reading = watchesOf(ports).get(machine)?.seen.last?.bmc;
+  // The watch may have been replaced while the verdict was read.
+  const reading = (watchesOf(ports).get(machine)?.seen.last ?? (await readLost(machine, { power: 0 }, ports, signal)).last)?.bmc;
   const status = typeof reading === "object" ? reading.status : undefined;
   const isSilent = is === "silent" || status?.attested === true;
   if (isSilent && !facts.mains) return "silent-bmc";
@@ -56,10 +57,16 @@ export async function whyNoProof(
   // Outlets prove Off only by cutting a load. An outlet without a load may not feed this machine at all.
   const canProve = needsOutlets
     ? attempt === "pending" && (await drawsPower(machine, ports, signal)) && (await unprovenNow(machine, ports, signal)) === undefined
-    : facts.bmc?.can?.includes("prove-off") !== false &&
+    : (await bmcProvesOff(machine, ports, signal)) &&
       !status?.seems &&
       !(await ports.restrictions.fences.distrusts(machine, status?.state === "off"));
   return canProve ? undefined : "no-proof";
+}
+
+/** The configuration does not tell a PiKVM from any other Redfish BMC, so the device is asked too. */
+async function bmcProvesOff(machine: string, { inventory, power }: Ports, signal: AbortSignal): Promise<boolean> {
+  if (inventory.machine(machine).bmc?.can?.includes("prove-off") === false) return false;
+  return (await ifAnswered(() => power.of(machine).capabilities(signal), signal))?.has("prove-off") !== false;
 }
 
 /** Whether the machine's BMC or outlets have been silent only briefly. */
