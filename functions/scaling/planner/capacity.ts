@@ -141,13 +141,17 @@ async function endSleep(
   bootMs?: number,
 ): Promise<void> {
   const watts = (await store.kv.get("capacity", wattsKey(machine)))?.value as Watts | undefined;
+  const records = createScaleRecords(store);
+  const demands = await Promise.all(causes.map(records.demand));
+  const refused = causes.filter((_, index) => demands[index]?.refused);
   const at = clock.now();
-  await createScaleRecords(store).learn(machine, (now) => {
+  await records.learn(machine, (now) => {
     if (!now.sleep || now.sleep.run !== sleep?.run) return {};
     const saved = savingOf(now, watts?.standby, at - (bootMs ?? 0));
     return {
       ...{ sleep: undefined, backoff: undefined, wakes: (now.wakes ?? 0) + 1 },
       lately: [...(now.lately ?? []).filter((wake) => at - wake.at < dayMs), { at, causes }],
+      refusedElsewhere: refused.length > 0 ? refused : undefined,
       ...(bootMs !== undefined && { bootMs }),
       ...(saved !== undefined && { savedWh: (now.savedWh ?? 0) + saved }),
     };

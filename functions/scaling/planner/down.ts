@@ -76,6 +76,7 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
       const stays =
         whyItStays(member, fleet.now, storage, drills) ??
         (member.scale?.by === "autoscaler" ? "cluster-autoscaler decides when it sleeps" : undefined) ??
+        whyDrainWouldFail(member) ??
         requested.get(member.name) ??
         awaited.get(member.machine.node);
       if (stays !== undefined) verdicts.set(member.name, { stays });
@@ -98,6 +99,12 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
     const surplus = [...needed.filter(isSurplus), ...free.filter(({ name }) => "inMs" in (verdicts.get(name) ?? {}))];
     return { verdicts, toTaint: storage === notReadYet ? undefined : machinesToTaint(surplus, fleet) };
   };
+}
+
+/** A pod that the scheduler has refused elsewhere would wake its machine again after each drain, and be down until then. */
+function whyDrainWouldFail({ learned: { refusedElsewhere }, node }: Member): string | undefined {
+  const workload = refusedElsewhere?.find((refused) => node?.pods.some((pod) => pod.workload === refused));
+  return workload && `it runs ${workload}, which the scheduler did not place on other machines that had room`;
 }
 
 const staysForGood = ({ machine, node, scale }: Member, storage: StorageNodes): boolean =>

@@ -93,7 +93,9 @@ function startPlan({ busy, fleet, load, selects }: Choosing, candidates: readonl
   const going = [...fleet.members.values()].filter(({ isLost, state }) => isLost || state === "leaving");
   const displaced = going.flatMap(({ node }) => (node ? { ...node, pods: node.pods.filter(({ noSuccessor }) => !noSuccessor) } : []));
   const chosenFrom = candidates.map(({ member }) => member.node);
-  const mayGo = new Set([...chosenFrom, ...[...going, ...empty].map(({ node }) => node)]);
+  // Someone may be about to power off a held machine, so no other machine may sleep because of the room there.
+  const restricted = fleet.members.values().filter((member) => member.restricted !== undefined);
+  const mayGo = new Set([...chosenFrom, ...[...going, ...empty, ...restricted].map(({ node }) => node)]);
   const staying = load.nodes.values().filter((node) => takesPods(node) && !mayGo.has(node));
   const targets = [...staying, ...chosenFrom.toReversed()];
   const sources = [...displaced, ...busy.flatMap(({ isLost, node }) => (node && !isLost ? node : []))];

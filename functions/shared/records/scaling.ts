@@ -23,6 +23,8 @@ export type Learned = {
   readonly savedWh?: number;
   /** The machine's wakes in the last day. */
   readonly lately?: readonly { readonly at: number; readonly causes: readonly string[] }[];
+  /** The workloads that caused the machine's last wake because the scheduler did not use the room that they seemed to have elsewhere. */
+  readonly refusedElsewhere?: readonly string[] | undefined;
   /** The machine is not put to sleep automatically before this time. */
   readonly keptAwake?: Until | undefined;
   /** The machine's last wake or sleep did not succeed, so the next attempt does not start automatically before this time. */

@@ -81,6 +81,21 @@ test("a disruption budget starts no sleep and notifies nobody, and the other mac
   expect([site.on(), await site.runsOf("gpu-2"), await site.attention()]).toEqual([["gpu-2"], [], []]);
 });
 
+test.for([
+  ["consolidate", {}, 135],
+  ["drain", { consolidate: false, drain: true }, 35],
+])("with %s, a service that the scheduler refuses elsewhere is evicted only once", async ([, scale, minutes]) => {
+  const { site } = await start({ scale });
+  site.world.workloads.set("a", { replicas: 1, gpus: 1, unmovable: true });
+  site.world.workloads.set("b", { replicas: 1, gpus: 1, refusedOn: ["gpu-1"] });
+  await site.pass(minutes);
+  expect([site.wakes(), site.world.workloads.running("b")]).toEqual([1, ["gpu-2"]]);
+  expect(await site.stays("gpu-2")).toMatch("default/Deployment/b, which the scheduler did not place");
+  site.world.workloads.set("b", { replicas: 0 });
+  await site.pass(13);
+  expect(site.on()).toEqual(["gpu-1"]);
+});
+
 test("the budget of a storage agent, which ends with the cordon, does not keep a machine awake", async () => {
   const { second, site } = await start();
   second.pods.push({ name: "instance-manager", ofMachine: true, blockedBy: "longhorn" });
@@ -111,12 +126,15 @@ test.for([
   expect(writes).not.toHaveBeenCalled();
 });
 
-test("a held machine is not surplus, and nothing is during a freeze", async () => {
+test("a held machine is neither surplus nor a destination, and nothing is surplus during a freeze", async () => {
   const { site, tainted } = await start();
   await site.pass(3);
   await site.say("hold-requested", { scope: "machine", name: "gpu-2", reason: "a new fan" });
   await site.pass(3);
-  expect(tainted()).toEqual(["gpu-1"]);
+  expect(tainted()).toEqual([]);
+  await site.say("hold-released", { scope: "machine", name: "gpu-2" });
+  await site.pass(3);
+  expect(tainted()).toEqual(["gpu-2"]);
   site.stopFile = "/STOP";
   await site.pass(2);
   expect(tainted()).toEqual([]);
