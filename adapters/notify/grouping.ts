@@ -118,14 +118,17 @@ export function group(items: readonly Item[], matters: readonly Notification[], 
  * problems. The id of an entry proves nothing either, because all machines with one diagnosis get the same id.
  */
 function continues(item: Item, { keys, known, machines: all, severity, shown = all }: Notification): boolean {
-  const { down, id, machines } = item;
+  const { down, id, kind, machines, parts } = item;
   if (machines.length === 0 || machines.length > maxMachines) return true;
   if (item.keys.some((key) => key.startsWith("run ") && keys.includes(key))) return true;
-  if (machines.some((machine) => outageKey(machine) in known || leftAlone(machine) in known)) return true;
   const named = new Set(shown);
-  if (!machines.some((machine) => named.has(machine))) return machines.some((machine) => machineKey(machine) in known);
-  // A new outage does not belong to a lesser problem that its machine shares with others, such as version drift.
-  return !down || severity === "urgent" || keys.includes(`entry ${id}`) || named.isSubsetOf(new Set(machines));
+  const knows = (nameOf: (machine: string) => string): boolean => machines.some((machine) => nameOf(machine) in known);
+  const isInMatter = (machine: string): boolean => named.has(machine) || machineKey(machine) in known;
+  if (!machines.some(isInMatter)) return false;
+  const isSameProblem = down ? knows(outageKey) : parts !== undefined || keys.includes(`entry ${id}`);
+  if (isSameProblem || knows((machine) => `${kind} ${machine}`) || knows(leftAlone) || severity === "urgent") return true;
+  // Otherwise a problem of several machines, such as version drift, would draw all their later failures into one message.
+  return (down || machines.every(isInMatter)) && (named.isSubsetOf(new Set(machines)) || knows(outageKey));
 }
 
 /**

@@ -43,6 +43,14 @@ test.each([
   expect(messagesAfter(timeline)).toHaveLength(1);
 });
 
+test("a problem that an old and a new machine share does not join their messages", () => {
+  const shared = problem("shared-outages", ["a", "b"]);
+  expect(messagesAfter({ 0: [silent("a")], 20: [old], 60: [old, shared], 65: [old, shared, silent("b")] })[0]).toEqual([old.id]);
+  const [first, second] = ["a", "b"].map((machine) => problem(`gpu-aside/${machine}`, [machine]));
+  const timeline = { 0: [first, problem("drift", ["a"])], 60: [first, drift], 90: [first, drift, second] };
+  expect(messagesAfter(timeline)).toEqual([[first.id, drift.id], [second.id]]);
+});
+
 test(
   "the first command for a machine that waits behind a dead one recovers it, and the next failure rings with its own advice",
   inHall(8, async ({ box, clock, lightsout, rings, type, until }) => {
