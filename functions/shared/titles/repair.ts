@@ -16,7 +16,7 @@ export const repairTitles: TitleTable = {
     "its GPU jobs have ended": "Wait for the GPU jobs to finish",
     "its GPU jobs have saved what they can": "Wait for the GPU jobs to checkpoint",
     "evict its crashed GPU pods": "Evict the crashed GPU pods",
-    "repeat the restart": "Request approval to repeat the restart",
+    "restart it for the same fault": "Request approval to repeat the restart",
     "a new boot id, and Node Ready": "Wait until Ready",
     "the same GPUs as before": "Wait for all GPUs",
     "still the same GPUs, and no fault": "Verify that the GPUs are healthy",

@@ -556,7 +556,7 @@ describe("a lemon", () => {
       expect.stringContaining("on request"),
     ]);
     expect(text).toContain(`serial ${card.serial}, ${card.uuid}, OUT OF SERVICE`);
-    expect(text.match(/tried: a|Z Xid 119 \(.*?\):|BMC event log/g)).toHaveLength(6);
+    expect(text.match(/tried: a|Z Xid 119 \([^)]+\):|BMC event log/g)).toHaveLength(6);
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*out of service/);
     box.node.labels = {};
     expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*out of service/), aside]);

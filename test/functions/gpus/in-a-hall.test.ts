@@ -14,12 +14,13 @@ test(
 );
 
 test(
-  "a crashed pod that must stay is named in one ringing message",
+  "a pod that crashes long after its GPU went out of service, and must stay, rings once",
   inHall(1, async ({ box, clock, rings }) => {
-    box(1).pods = box(1).pods.map((pod) => (pod.risk ? { ...pod, blockedBy: "finetune" } : pod));
     box(1).gpus.fail({ xid: 54, curedBy: "never" });
     await clock.sleep(20 * minutes);
+    box(1).pods.push({ name: "tune-0", owner: "StatefulSet/tune", risk: "gpu", notReady: true, blockedBy: "tune" });
+    await clock.sleep(20 * minutes);
     const texts = rings.map(({ text }) => text);
-    expect(texts.filter((text) => text.includes("work-g001 (a PodDisruptionBudget"))).toHaveLength(1);
+    expect(texts.filter((text) => text.includes("tune-0 (a PodDisruptionBudget"))).toHaveLength(1);
   }),
 );

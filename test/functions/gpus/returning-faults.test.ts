@@ -45,7 +45,7 @@ test.each([
 test("that request is withdrawn when somebody restarts the machine", async () => {
   const { at, box, end, fail, nth, restarts } = await repairedOnce({ lemon: "5/30d" });
   await fail({ curedBy: "reboot" });
-  await at(await nth(2), "repeat the restart");
+  await at(await nth(2), "restart it for the same fault");
   box.goDown("firmware");
   expect([await end(nth(2)), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce]);
 });
@@ -53,6 +53,6 @@ test("that request is withdrawn when somebody restarts the machine", async () =>
 test("an operator's own request repeats the restart without a question", async () => {
   const { at, end, fail, nth, restarts, rig } = await repairedOnce({ lemon: "5/30d" });
   await fail();
-  await at(await nth(2), "repeat the restart");
+  await at(await nth(2), "restart it for the same fault");
   expect([await end(rig.say("gpu-repair-requested", { machine })), restarts().off]).toEqual([expect.stringMatching(/^ok: repaired/), 2]);
 });
