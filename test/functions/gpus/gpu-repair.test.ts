@@ -565,6 +565,8 @@ describe("a lemon", () => {
     await end(rig.say("power-cycle", { machine }));
     await ports.gpus.inspect(machine);
     await end(nth(5));
+    // After the power cycle, it takes some minutes until the machine is listed as unprotected again.
+    await rig.pass(3);
     expect([state(), await listed()]).toMatchObject([serves, [unprotected]]);
     await fail();
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^ok: repaired/);
