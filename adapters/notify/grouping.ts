@@ -125,6 +125,9 @@ function continues(item: Item, { keys, known, machines: all, severity, shown = a
   const knows = (nameOf: (machine: string) => string): boolean => machines.some((machine) => nameOf(machine) in known);
   const isInMatter = (machine: string): boolean => named.has(machine) || machineKey(machine) in known;
   if (!machines.some(isInMatter)) return false;
+  // A shared problem that reaches another machine rings again, and the message would lead with its old outage.
+  const hasSpread = !down && severity !== "urgent" && !machines.every(isInMatter);
+  if (hasSpread && shown.some((machine) => known[outageKey(machine)] === null)) return false;
   const isSameProblem = down ? knows(outageKey) : parts !== undefined || keys.includes(`entry ${id}`);
   if (isSameProblem || knows((machine) => `${kind} ${machine}`) || knows(leftAlone) || severity === "urgent") return true;
   // Otherwise a problem of several machines, such as version drift, would draw all their later failures into one message.

@@ -46,6 +46,8 @@ test.each([
 test("a problem that an old and a new machine share does not join their messages", () => {
   const shared = problem("shared-outages", ["a", "b"]);
   expect(messagesAfter({ 0: [silent("a")], 20: [old], 60: [old, shared], 65: [old, shared, silent("b")] })[0]).toEqual([old.id]);
+  const spreading = { 0: [old, problem("drift", ["a"])], 60: [old, drift], 90: [old, drift] };
+  expect(messagesAfter(spreading)).toEqual([[old.id], [drift.id]]);
   const [first, second] = ["a", "b"].map((machine) => problem(`gpu-aside/${machine}`, [machine]));
   const timeline = { 0: [first, problem("drift", ["a"])], 60: [first, drift], 90: [first, drift, second] };
   expect(messagesAfter(timeline)).toEqual([[first.id, drift.id], [second.id]]);
