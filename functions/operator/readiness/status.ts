@@ -67,6 +67,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     runs?.some((one) => waitsForPerson(one) && !canWait.has(one.run)) && "A run is waiting for your decision",
     freeze && `${unhealthy ? `${unhealthy}. ` : ""}Everything is frozen: ${freeze.reason}`,
     unhealthy,
+    surveyed && quietFailureText(surveyed, problems),
     surveyed && blockedText(surveyed),
   ].find((text) => typeof text === "string");
   const headline = [finding, unprotectedText(surveyed ?? [], problem), finding === undefined && drift?.what];
@@ -138,9 +139,11 @@ function repairRows(surveyed: readonly Surveyed[], services: readonly Service[])
   return rows.sort((a, b) => Number(a.serving) - Number(b.serving) || (a.since ?? "").localeCompare(b.since ?? ""));
 }
 
-/** For a worker that is out for repair and has lost no workload, only the attention list says whether something is wrong. */
+const hasFailedUnannounced = ({ incident }: MachineFacts): boolean => incident !== undefined && !incident.announced;
+
+/** For a worker that is out for repair and has not failed unannounced, only the attention list says whether something is wrong. */
 const isUnderRepair = (facts: MachineFacts): boolean =>
-  facts.machine.role === "worker" && !facts.incident?.workloads?.length && outForRepairOf(facts) !== undefined;
+  facts.machine.role === "worker" && !hasFailedUnannounced(facts) && outForRepairOf(facts) !== undefined;
 
 function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
   const groups = Map.groupBy(surveyed, ({ readiness }) => `${readiness.state} ${readiness.code} ${readiness.class}`);
@@ -156,6 +159,12 @@ function unhealthyText(surveyed: readonly Surveyed[], services: readonly Service
     .filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isHealthy(statusOf(facts)))
     .filter(({ facts }) => !isPlanned(facts) && !isUnderRepair(facts));
   return down.length > 0 ? `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}` : undefined;
+}
+
+/** A held machine that crashes alerts nobody, but the site is not all clear. */
+function quietFailureText(surveyed: readonly Surveyed[], problems: readonly AttentionEntry[]): string | undefined {
+  const failed = new Set(surveyed.flatMap(({ facts }) => (hasFailedUnannounced(facts) ? facts.machine.name : [])));
+  return problems.find(({ down, machines, outForRepair }) => down && outForRepair && machines.some((name) => failed.has(name)))?.what;
 }
 
 function blockedText(surveyed: readonly Surveyed[]): string | undefined {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { startSite } from "../../control-plane/site.ts";
 import { only } from "../../controllers.ts";
-import { operatorOf } from "../../scaling/operator.ts";
+import { operatorOf, screenOf } from "../../scaling/operator.ts";
 
 const start = () => startSite({ planes: 0, adapt: only(["recovery", "cordons", "attention"]) });
 
@@ -19,7 +19,10 @@ test("someone else's cordon stays, is news from four hours on across a restart, 
   expect((await operatorOf(site).attention()).filter(({ kind }) => kind === "foreign-cordon")).toMatchObject([{ severity: "news" }]);
 
   box.press("off");
-  await site.pass(3);
+  await site.pass(20);
+  const board = await screenOf(site).board();
+  expect(board).toMatchObject({ down: [], questions: [{ machine: "w-01", canWait: true }] });
+  expect(board.machines.find(({ id }) => id === "w-01").outForRepair).toMatchObject({ reason: "cordon", serving: false });
   box.press("on");
   await site.pass(10);
   expect(await site.entriesWithoutNews()).toEqual([]);
