@@ -39,7 +39,8 @@ const isAskedByRecovery = ({ machines, run }: Problem, site: SiteRecords): boole
   machines.flatMap((machine) => runsOf(machine, site)).some((one) => one.run === run && builtinTypeOf(one.event) === nodeLost.type);
 
 function mayComeFromWork({ kind }: Problem, machine: string, site: SiteRecords): boolean {
-  if (kind === "sick") return site.diagnoses?.get(machine)?.is === "intermittent" && site.repairs?.get(machine)?.isCordoned === true;
+  const isBeingRestarted = site.diagnoses?.get(machine)?.is === "intermittent" && site.repairs?.get(machine)?.isCordoned === true;
+  if (kind === "sick") return isBeingRestarted || isDown(machine, site);
   const { duringRepair } = traitsOf(kind);
   return (
     duringRepair === "expected" || (duringRepair === "expected-while-down" && (site.isReady(machine) === false || isDown(machine, site)))
@@ -58,7 +59,7 @@ export function repairFields(
     if (machines.length === 0 || !machines.every((machine) => repairs?.has(machine) && mayComeFromWork(problem, machine, site))) return {};
     if (problem.kind === "question" && !isAskedByRecovery(problem, site)) return {};
     // A fan that failed before the shutdown would otherwise alert people again at each boot.
-    const isOlder = traitsOf(problem.kind).duringRepair === "expected-while-down" && alerting.has(problemId(problem));
+    const isOlder = traitsOf(problem.kind).duringRepair !== "expected" && alerting.has(problemId(problem));
     const isQuiet = !isOlder && machines.every((machine) => repairs?.get(machine)?.isQuiet);
     return { outForRepair: true, ...(isQuiet && { severity: "news" }) };
   };

@@ -86,6 +86,19 @@ test(
 );
 
 test(
+  "a failed fan alerts once, and not again while it is replaced",
+  inHall(1, async (hall) => {
+    const box = hall.box(1);
+    box.sickness.begin("failed-part", { part: "fan" });
+    kubectlDrain(box);
+    await hall.until(() => hall.rings.length > 0, 2 * hours);
+    await visit(hall, box, () => box.sickness.mend());
+    await hall.clock.sleep(15 * minutes);
+    expect(leads(hall)).toEqual(["g001 has a failed fan"]);
+  }),
+);
+
+test(
   "a stuck pod alerts despite a cordon or a hold, and the manual fence is offered",
   inHall(5, async ({ box, clock, rings, type }) => {
     box(1).node.unschedulable = true;

@@ -2,7 +2,7 @@ import type { TimelineSegment } from "#adapters/operator/port.ts";
 import type { RepairKind, Span } from "../../../shared/rules/outage.ts";
 import { loggedSpan, type MachineHistory, type Period, runningRepairs } from "./availability.ts";
 import { partsOf } from "./durations.ts";
-import { clip, lengthOf } from "./spans.ts";
+import { clip, lengthOf, withoutSpans } from "./spans.ts";
 
 /** Segments of one state that are closer than this part of the period are joined, which bounds the size of a timeline. */
 const resolution = 1 / 500;
@@ -16,8 +16,7 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
   const down = (kind: "planned" | "unplanned"): Span[] => parts.map((part) => clip(part[kind], span)).filter(lengthOf);
   const repairs = (kind: RepairKind): Span[] =>
     runningRepairs(history, kind)
-      .map((one) => clip(one, [first, last]))
-      .filter(lengthOf);
+      .flatMap((one) => withoutSpans(clip(one, [first, last]), gaps));
   const unknown: Span[] = [[span[0], first], ...gaps, [last, span[1]]];
 
   function segments(state: TimelineSegment["state"], spans: readonly Span[]): TimelineSegment[] {

@@ -16,7 +16,10 @@ import {
   type TrackedFault,
 } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
+import { nodesSeen } from "../../../shared/fleet/nodes-seen.ts";
+import { readFacts } from "../../../shared/fleet/read-facts.ts";
 import { partFaultText } from "../../../shared/rules/diagnosis/evidence.ts";
+import { outForRepairOf } from "../../../shared/rules/out-for-repair.ts";
 
 interface MachineFault extends Fault {
   readonly machine: string;
@@ -27,7 +30,8 @@ const nouns: Readonly<Record<PartKind, string>> = { supply: "power supply", fan:
 const maxDescribed = 5;
 
 /** The lasting faults that BMCs report: one problem for each kind of part, whatever the number of machines. */
-export async function findFaultyParts(runtime: RuntimeContext, { diagnoses, inventory }: Ports): Promise<Problem[]> {
+export async function findFaultyParts(runtime: RuntimeContext, ports: Ports): Promise<Problem[]> {
+  const { cluster, diagnoses, inventory } = ports;
   const ledger = await runtime.picture.records<LedgerEntry>("ledger");
   const records = partFaultsRecord
     .allIn(await bucketCopy(runtime.picture, "seen"))
@@ -38,10 +42,16 @@ export async function findFaultyParts(runtime: RuntimeContext, { diagnoses, inve
     parts.flatMap((part) => (part.isLasting ? { subject: part.kind, machine, key: `${part.worst} ${partKey(part)}`, part } : [])),
   );
   const diagnosed = faults.length > 0 ? await diagnoses.all() : undefined;
+  const factsOf = diagnosed?.size ? await readFacts({ runtime, ports }, { nodes: nodesSeen(cluster) }) : undefined;
+  // The outage of such a machine is news. If its part left this problem meanwhile, the next boot would alert people again.
+  const isDownForRepair = (machine: string): boolean => {
+    const facts = factsOf?.(inventory.machine(machine));
+    return facts?.incident !== undefined && !facts.entry.quarantine && outForRepairOf(facts) !== undefined;
+  };
   // A part that keeps its machine from serving is already reported in that machine's own problem.
   const isShown = ({ machine, subject }: MachineFault): boolean => {
     const { code, lasting, subject: cause } = diagnosed?.get(machine) ?? {};
-    return !(lasting && (code === "part-failed" || code === "drive-failed") && cause === subject);
+    return !(lasting && (code === "part-failed" || code === "drive-failed") && cause === subject) || isDownForRepair(machine);
   };
   return acceptableProblems<MachineFault>(runtime, "hardware", faults, describe, isShown);
 }
