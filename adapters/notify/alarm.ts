@@ -104,7 +104,8 @@ function problemsOf(item: Item): AlarmCause[] {
       if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };
       if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine), `${name} needs hands`);
       // These add nothing to an outage that people know of. The steps of a manual fence start their own alarms.
-      if (["control-plane", "down", "cordoned-down"].includes(kind) || item.outForRepair || fenceStepOf(item)) follows.push(prefix + outageKey(machine));
+      if (["control-plane", "down", "cordoned-down"].includes(kind) || item.outForRepair || fenceStepOf(item))
+        follows.push(prefix + outageKey(machine));
       return { name, isUrgent, follows };
     });
   };

@@ -1,5 +1,14 @@
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
-import { hourMs, type AttentionEntry, createRuns, type EventStore, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
+import {
+  type AttentionEntry,
+  createRuns,
+  type EventStore,
+  hourMs,
+  type Incident,
+  isRecovery,
+  type LedgerEntry,
+  type RunSummary,
+} from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Site } from "./invariants.ts";
 
@@ -27,23 +36,30 @@ export interface Shown {
 }
 
 /** Whether a worker is truly out for repair with no pod stuck on it. A cordon alone explains an hour of downtime. */
-export function isQuietRepair({ facts, isReady, name, node, pods }: FakeMachine, downMs: number, { observed }: Pick<Site, "observed">): boolean {
+export function isQuietRepair(
+  { facts, isReady, name, node, pods }: FakeMachine,
+  downMs: number,
+  { observed }: Pick<Site, "observed">,
+): boolean {
   const isCordoned = node.unschedulable && node.cordonedBy === undefined;
   const isOut = observed.holds.has(name) || (isCordoned ? downMs < hourMs + behindMs : keepsGpuPodsOff(node));
-  const hasStuckPod = !isReady() && pods.some(({ daemonSet, evicted, owner }) => !daemonSet && (!evicted || owner?.startsWith("StatefulSet/")));
+  const hasStuckPod =
+    !isReady() && pods.some(({ daemonSet, evicted, owner }) => !daemonSet && (!evicted || owner?.startsWith("StatefulSet/")));
   return facts.role === "worker" && isOut && !hasStuckPod;
 }
 
 /** The entries that tell people about a machine. News counts only during a repair. */
 export const entriesAbout = (machine: string, { attention, quietRepairs }: Pick<Shown, "attention" | "quietRepairs">): AttentionEntry[] =>
-  attention.filter(({ machines, outForRepair, severity }) => machines.includes(machine) && (severity !== "news" || (outForRepair && quietRepairs?.has(machine))));
+  attention.filter(
+    ({ machines, outForRepair, severity }) =>
+      machines.includes(machine) && (severity !== "news" || (outForRepair && quietRepairs?.has(machine))),
+  );
 
 /** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
 export function askedAbout(machine: string, { begunAt, runs, ...shown }: Shown, since: number): string | undefined {
   // The entry of a lost control plane says that its recovery has begun, and asks for nothing. Those of readiness and of parts do
   // not say that it is down.
-  const about = entriesAbout(machine, shown).filter(({ id }) => !/^(control-plane\/|hardware\/|unprotected\/|quorum$)/.test(id),
-  );
+  const about = entriesAbout(machine, shown).filter(({ id }) => !/^(control-plane\/|hardware\/|unprotected\/|quorum$)/.test(id));
   // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it, or
   // if its run had taken the machine out of service already.
   const isAboutOutage = ({ event, obligations = [] }: RunSummary) => isRecovery(event.type) || obligations.length > 0;

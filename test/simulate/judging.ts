@@ -3,7 +3,7 @@ import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import type { Hypervisors } from "#test/functions/hypervisors/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
 import { allClearIsTrue } from "./all-clear.ts";
-import { askedAbout, isQuietRepair, createListJudge, runsIn, type Shown } from "./attention.ts";
+import { askedAbout, createListJudge, isQuietRepair, runsIn, type Shown } from "./attention.ts";
 import type { CapacityJudge } from "./capacity.ts";
 import { createCauseJudge, namesItsCause } from "./causes.ts";
 import type { Happening } from "./happenings.ts";

@@ -1,7 +1,7 @@
-import { isQuietRepair } from "./attention.ts";
 import type { SiteStatus } from "#adapters/operator/port.ts";
 import { dayMs, hourMs, minuteMs } from "#events";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { isQuietRepair } from "./attention.ts";
 import { causesOf, isMeantToServe } from "./causes.ts";
 import { cannotSwitch, failsAfterBoot, mayBudgetReturn, type Prediction } from "./excuses.ts";
 import { evictionIsOnTime, failoverIsOnTime, runMovablePods, timeFailover } from "./failover-times.ts";
@@ -133,7 +133,11 @@ async function waitForCalm({ pass, scene }: Stage): Promise<boolean> {
 /** Describes a machine that is not protected, although nobody chose that and the attention list does not say so. */
 function findUnlisted({ problems, unprotected }: SiteStatus, { observed, world }: Scene): string | undefined {
   const isOut = (name: string) => isQuietRepair(world.machine(name), 0, { observed });
-  const listed = new Set(problems.flatMap(({ machines, outForRepair, severity }) => machines.filter((name) => severity !== "news" || (outForRepair && isOut(name)))));
+  const listed = new Set(
+    problems.flatMap(({ machines, outForRepair, severity }) =>
+      machines.filter((name) => severity !== "news" || (outForRepair && isOut(name))),
+    ),
+  );
   const isMemberListed = world.machines().some(({ facts, name }) => facts.role === "control-plane" && listed.has(name));
   for (const { class: kind, code, machines, state } of unprotected) {
     if (kind === "chosen" || kind === "limit") continue;

@@ -15,8 +15,7 @@ export function timelineOf(history: MachineHistory, period: Period, gaps: readon
   const parts = history.outages.map(partsOf);
   const down = (kind: "planned" | "unplanned"): Span[] => parts.map((part) => clip(part[kind], span)).filter(lengthOf);
   const repairs = (kind: RepairKind): Span[] =>
-    runningRepairs(history, kind)
-      .flatMap((one) => withoutSpans(clip(one, [first, last]), gaps));
+    runningRepairs(history, kind).flatMap((one) => withoutSpans(clip(one, [first, last]), gaps));
   const unknown: Span[] = [[span[0], first], ...gaps, [last, span[1]]];
 
   function segments(state: TimelineSegment["state"], spans: readonly Span[]): TimelineSegment[] {

@@ -45,7 +45,9 @@ test("a cordon alerts for a pod that fits only there, and stays listed when that
   expect(await site.entriesWithoutNews()).toEqual([]);
   site.world.workloads.set("db", { replicas: 1, nodeSelector: { disk: "fast" } });
   await site.pass(15);
-  expect(await site.entriesWithoutNews()).toMatchObject([{ why: expect.stringContaining("default/db-0 is waiting, and fits only on w-01") }]);
+  expect(await site.entriesWithoutNews()).toMatchObject([
+    { why: expect.stringContaining("default/db-0 is waiting, and fits only on w-01") },
+  ]);
   site.world.workloads.set("db", { replicas: 0 });
   await site.pass(15);
   expect(await site.entriesWithoutNews()).toMatchObject([{ kind: "foreign-cordon" }]);

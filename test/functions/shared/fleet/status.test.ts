@@ -164,6 +164,11 @@ test("the list names every state that holds, the most important first", async ()
     power: "on",
     node: "ready",
     left: ["cordon"],
-    outForRepair: { reason: "hold", reasons: ["hold", "cordon"], since: expect.any(String), text: "held by alice: fans; cordoned by someone else" },
+    outForRepair: {
+      reason: "hold",
+      reasons: ["hold", "cordon"],
+      since: expect.any(String),
+      text: "held by alice: fans; cordoned by someone else",
+    },
   });
 });
