@@ -26,8 +26,10 @@ const isUp = ({ incident, node }: MachineFacts): boolean => node?.ready === "tru
 const bootMs = 15 * minuteMs;
 
 function isBooting(facts: MachineFacts): boolean {
-  const { now, power } = facts;
-  return !isUp(facts) && power?.state === "on" && Math.abs(now - Date.parse(power.since ?? "")) < bootMs;
+  const { gpus, now, power } = facts;
+  // The GPUs may be read before the BMC is.
+  const starts = [gpus?.boot?.at, power?.state === "on" ? Date.parse(power.since ?? "") : undefined];
+  return !isUp(facts) && starts.some((at) => at !== undefined && Math.abs(now - at) < bootMs);
 }
 
 function isOverdue(facts: MachineFacts, out: OutForRepair): boolean {

@@ -176,7 +176,7 @@ test("a machine that is only partly dead is one entry for a person, and its reco
   expect(await rig.runtime.attention.all()).toEqual([]);
 });
 
-test("a machine that is lost while a person holds it is not urgent, and the list says how to release it", async () => {
+test("an empty machine that is lost while a person holds it is news, and the list says how to release it", async () => {
   const rig = await startRig({ machines: rack, watch: true });
   await rig.clock.sleep(2 * minuteMs);
   const since = new Date(rig.clock.now()).toISOString();
@@ -184,7 +184,7 @@ test("a machine that is lost while a person holds it is not urgent, and the list
   rig.world.machine("gpu-02").hang();
   await rig.clock.sleep(20 * minuteMs);
   const [entry] = await rig.runtime.attention.all();
-  expect(entry).toMatchObject({ severity: "normal", commands: ["lightsout why gpu-02", "lightsout release gpu-02"] });
+  expect(entry).toMatchObject({ severity: "news", commands: ["lightsout why gpu-02", "lightsout release gpu-02"] });
   expect(entry?.why).toContain("Anna has it open");
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });
