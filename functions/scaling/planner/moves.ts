@@ -53,7 +53,12 @@ export function afterMoves(around: Placing, moves: readonly Move[]): Placing {
     return { ...host, free: roomWithout(node, gone, around.selects), pods: node.pods.filter((pod) => !gone.includes(pod)) };
   };
   const pods = moves.flatMap(({ evicts, pod }) => [pod, ...evicts.map((other) => ({ ...keepOff(other), workload: pod.workload }))]);
-  return { ...around, serving: around.serving.map(emptied), coming: around.coming.map(emptied), pods: [...around.pods.map(keepOff), ...pods] };
+  return {
+    ...around,
+    serving: around.serving.map(emptied),
+    coming: around.coming.map(emptied),
+    pods: [...around.pods.map(keepOff), ...pods],
+  };
 }
 
 function totalFree({ coming, serving, sleepers }: Placing): Amounts {
