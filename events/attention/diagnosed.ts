@@ -177,6 +177,7 @@ function withoutRestarts(problem: Problem, diagnoses: Diagnoses): Problem {
 export function uncoveredProblems(
   diagnoses: Diagnoses,
   { due, pending, plain }: Readonly<Record<"due" | "pending" | "plain", readonly Coverage[]>>,
+  isUnderRepair?: (machine: string) => boolean | undefined,
 ): MergedProblem[] {
   const shownIn = (problem: Coverage): Group => {
     const covered = coveredBy(problem, diagnoses);
@@ -191,7 +192,10 @@ export function uncoveredProblems(
   ]);
   const uncovered = [...diagnoses.values()].filter((one) => one.needsPerson && !shown.has(one));
   // Machines that no repair helps any more need other advice.
-  const groups = Map.groupBy(uncovered, ({ fix, subject }) => (fix === "repair-blocked" ? `${subject}/by-hand` : subject));
+  const subjectOf = ({ fix, subject }: DiagnosedMachine): string => (fix === "repair-blocked" ? `${subject}/by-hand` : subject);
+  // Machines under repair would make a single failure look like a large one.
+  const isExpected = (one: DiagnosedMachine): boolean => isOnlyDown(one) && isUnderRepair?.(one.machine) === true;
+  const groups = Map.groupBy(uncovered, (one) => (isExpected(one) ? `repair/${subjectOf(one)}` : subjectOf(one)));
   return [...groups].flatMap(([subject, group]) => problemOf(subject, group) ?? []);
 }
 

@@ -40,7 +40,8 @@ export function mergeProblems({ diagnoses, pending, plain, site, ...input }: Mer
   const refused = Map.groupBy(input.refused, ({ key }) => key);
   const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
   const complete = (problem: Problem): Problem => withAsked(site ? withHostRestart(withWorkingFence(problem, site), due, site) : problem);
-  const uncovered = uncoveredProblems(diagnoses, { due, pending, plain }).map((problem) =>
+  const isUnderRepair = (machine: string): boolean | undefined => site?.placeOf(machine)?.isUnderRepair;
+  const uncovered = uncoveredProblems(diagnoses, { due, pending, plain }, isUnderRepair).map((problem) =>
     site ? withAdvice(problem, nextActionOfGroup(problem.machines, site)) : problem,
   );
   return {
