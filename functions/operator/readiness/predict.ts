@@ -3,6 +3,7 @@ import {
   type BucketCopy,
   bucketCopy,
   controllerHealth,
+  createStorms,
   type Fault,
   failedRevival,
   healthyRecord,
@@ -21,11 +22,13 @@ import { whyApiIsUnstable } from "../../recovery/controllers/unstable-api.ts";
 import { isSilentUnnoticed } from "../../shared/fleet/leases.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../../shared/fleet/status.ts";
 import { isOnTrial, trialRecord } from "../../shared/fleet/trials.ts";
+import { controlPlanesOf } from "../../shared/probes/etcd-picture.ts";
 import { lastEtcdReading } from "../../shared/records/control-plane.ts";
 import { causeOf } from "../../shared/rules/diagnosis/facts.ts";
 import { isCutByOutlets } from "../../shared/rules/mains.ts";
 import { hindranceOfDiagnosis, hindranceOfReach, withoutAddress } from "../../shared/rules/recovery/preconditions.ts";
 import { attemptsFor, isOwnPowerCycle } from "../../shared/rules/repair.ts";
+import { fleet } from "../../shared/rules/storms.ts";
 import type { FleetView } from "../fleet-view.ts";
 import type { Objection } from "../preflight.ts";
 import { type RecoveryPath, recoveryPathsIn } from "../recovery-path.ts";
@@ -105,6 +108,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const usesOutlets = isCutByOutlets(machine) || (machine.mains !== undefined && failure !== undefined);
     obstacles.push(dependencyOnItself(machine.name, usesOutlets ? "outlet" : "bmc", look, isAccepted));
     const worst = worstVerdict(obstacles.filter((obstacle) => obstacle !== undefined));
+    if (!worst && path.withoutQuorum) return await stormAfterQuorum(facts, look);
     return worst && { ...worst, state: worst.isUnknown ? "unknown" : states[worst.says] };
   };
   return async (facts, objections) => classify(facts.machine.name, await find(facts, objections));
@@ -149,6 +153,19 @@ async function unreadyFunction(id: string, { picture }: FleetView["runtime"]): P
     return { state: "blocked", key: "function-disabled", reason: `the function ${id} ${state}` };
   }
   return pause?.isPaused ? { state: "blocked", key: "paused", reason: `the function ${id} is paused` } : undefined;
+}
+
+/**
+ * A mass failure does not block the recovery without quorum. But if another control plane is power-cycled first and restores the quorum,
+ * this machine gets the usual recovery, which waits. The order cannot be predicted.
+ */
+async function stormAfterQuorum({ machine }: MachineFacts, { nodes, ports, runtime }: FleetView): Promise<Unready | undefined> {
+  const other = controlPlanesOf(ports).find((name) => name !== machine.name && nodes?.get(name)?.ready === "unknown");
+  if (other === undefined) return undefined;
+  const storms = await createStorms(runtime.store).all();
+  if (!storms.some(({ group }) => group === fleet || machine.domains.includes(group))) return undefined;
+  const reason = `if ${other} restores etcd's quorum first, the recovery of ${machine.name} would wait until the mass failure has ended`;
+  return { state: "unknown", key: "storm", reason };
 }
 
 /** Why no new recovery would start for this machine now. */

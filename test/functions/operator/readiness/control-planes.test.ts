@@ -40,6 +40,13 @@ test.for([
   expect(await outcomeOfHang(site)).toBe(expected.split(" ")[0]);
 });
 
+test("no recovery is promised for a control plane while a mass failure keeps another one down", async () => {
+  const site = await startSite({ ofSite: automatic });
+  for (const name of ["cp-3", "w-1"]) site.world.machine(name).hang();
+  await site.pass(6);
+  expect(await readinessOf(site)).toBe("unknown storm");
+});
+
 test("a maintenance mark on the only control plane needs approval", async () => {
   const site = await startSite({ names: one, ofSite: automatic });
   plane(site).node.unschedulable = true;
