@@ -25,6 +25,7 @@ const excuses = {
   "second-fault": "another fault began or ended, too late for the prediction to know",
   "hidden-fault": "the machine had a fault that only a power cycle shows",
   "budget-taken": "a machine that had failed earlier then took the last of the fleet's budget",
+  "missed-reading": "a missed reading predicted an approval for the outlets, but the BMC then cut the power",
   "short-block": "the block could end by itself before the outcome was judged",
 } as const;
 
@@ -130,6 +131,11 @@ export function createExcuses(scene: Scene) {
     const hasFailedBoot = box.did.off > offs && since(hiddenAt.inBoot, box.name) >= at;
     return readiness.state === "recover" && (hasFailedBoot || since(hiddenAt.inSwitch, box.name) >= at);
   };
+  const wasReadingMissed = ({ at, box, readiness }: Prediction): boolean => {
+    if (readiness.state !== "ask" || readiness.code !== "bmc-unreachable") return false;
+    const verbs = observed.sent.filter((one) => one.machine === box.name && one.at >= at).map(({ verb }) => verb);
+    return hasChanged(`misses of ${box.name}`, at - unnoticedMs.machine) && verbs.includes("force-off") && !verbs.includes("mains-off");
+  };
   const mayBlockEnd = ({ at, box, isInStorm, readiness }: Prediction): boolean => {
     if (readiness.code === "storm") return !isInStorm;
     if (readiness.code !== "budget") return readiness.class === "wait";
@@ -148,6 +154,7 @@ export function createExcuses(scene: Scene) {
       note("stop", String(observed.stopped));
       for (const box of world.machines()) {
         note(box.name, conditionsOf(box));
+        note(`misses of ${box.name}`, String(scene.bmcs.missedBy(box.name)));
         if (failsAfterBoot(box, scene)) hiddenAt.inBoot.set(box.name, observed.now());
         if (cannotSwitch(box, scene)) hiddenAt.inSwitch.set(box.name, observed.now());
       }
@@ -161,6 +168,7 @@ export function createExcuses(scene: Scene) {
       if (hasSecondFault(prediction)) return "second-fault";
       if (hasHiddenFault(prediction)) return "hidden-fault";
       if (wasBudgetTaken(prediction, scene)) return "budget-taken";
+      if (wasReadingMissed(prediction)) return "missed-reading";
       return mayBlockEnd(prediction) ? "short-block" : undefined;
     },
   };

@@ -1,4 +1,5 @@
 import { type Duration, type Fact, functionsIn, milliseconds, orderedBy, type RunName, runOfSource } from "#events";
+import { overtaken } from "#events/runtime/run/approve.ts";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import { createExceptionCounter, type ExceptionCounter, type ExceptionName } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
@@ -302,6 +303,11 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       // A rebuild that begins anew asks again.
       if (fact.is === "decided" && fact.approved && fact.step === "wipe it") one?.wrote.clear();
       if (one && fact.is === "outcome" && fact.code === "bmc-responds") one.hasBmcReturned = true;
+      // The BMC may also return while the run waits for approval.
+      if (one?.function === "revive" && fact.is === "decided" && fact.who === overtaken) {
+        const { hung, silent } = world().machine(one.machine).bmc;
+        one.hasBmcReturned = !silent && !hung;
+      }
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       if (one.machine !== "") one.offsAtEnd = world().machine(one.machine).did.off;

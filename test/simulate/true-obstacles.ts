@@ -42,9 +42,12 @@ function isNeededForQuorum(box: FakeMachine, { world }: Site): boolean {
 function hasSpentBudget({ name }: FakeMachine, { observed }: Site): boolean {
   const restarts = observed.sent.filter(({ verb }) => takesAway.has(verb) || verb === "service-restart");
   const unrequested = restarts.filter(({ run }) => !observed.runs.get(run)?.isOrdered || observed.runs.get(run)?.isOfSite);
-  const own = unrequested.filter(({ machine }) => machine === name);
+  // A revival uses the budget even on request, once for its shutdown and all its outlets.
+  const revivals = new Map(restarts.filter((one) => one.function === "revive").map((one) => [one.run, one]));
+  const counted = [...new Set([...unrequested, ...revivals.values()])];
+  const own = counted.filter(({ machine }) => machine === name);
   const within = (windowMs: number, sent = own): number => sent.filter(({ at }) => observed.now() - at < windowMs).length;
-  return within(6 * hourMs) >= 2 || within(dayMs) >= 3 || within(7 * dayMs) >= 5 || within(dayMs, unrequested) >= observed.fleetBudget;
+  return within(6 * hourMs) >= 2 || within(dayMs) >= 3 || within(7 * dayMs) >= 5 || within(dayMs, counted) >= observed.fleetBudget;
 }
 
 /** Whether machines that have power are still silent, and two of them failed together or one within the last hour. */
