@@ -65,14 +65,27 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
   ];
 }
 
-function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number): Problem[] {
+function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number, hasApi: boolean): Problem[] {
   // A machine that is down is reported as a separate problem.
   const blind = records.filter(({ machine, unread }) => unread && now - unread.since >= patienceMs && ready.has(machine));
   const why = blind[0]?.unread?.why;
   if (why === undefined) return [];
   const machines = blind.map(({ machine }) => machine);
   const what = `The kernel log of ${listed(machines)} cannot be read, so GPU faults are not detected`;
-  return [{ kind: "gpus-unread", severity: "normal", what, why, machines, commands: [lightsout("doctor")], afterMs: patienceMs / 5 }];
+  // Without the API, Ready is only the last known state, and no other problem reports a machine that has failed since.
+  const hands = `Restore the Kubernetes API first: without it, Lightsout cannot detect a failure of ${listed(machines)}`;
+  return [
+    {
+      kind: "gpus-unread",
+      severity: "normal",
+      what,
+      why,
+      machines,
+      ...(!hasApi && { hands }),
+      commands: [lightsout("doctor")],
+      afterMs: patienceMs / 5,
+    },
+  ];
 }
 
 /** Finds the GPU faults that no run is repairing, and the machines whose kernel log cannot be read. */
@@ -102,5 +115,6 @@ export async function findInGpus(
     judged.filter(({ remedy }) => remedy !== "none"),
     subjectOf,
   );
-  return [...[...groups].flatMap(([subject, faults]) => problemOf(subject, faults)), ...ofUnread(records, ready, clock.now())];
+  const hasApi = ports.cluster.seen()?.reachable === true;
+  return [...[...groups].flatMap(([subject, faults]) => problemOf(subject, faults)), ...ofUnread(records, ready, clock.now(), hasApi)];
 }

@@ -320,6 +320,14 @@ test("a person is told if the log of a machine that is Ready cannot be read", as
   expect([await told(), (await ports.gpus.of("gpu")).unread]).toEqual([[], undefined]);
 });
 
+test("the advice for an unreadable log starts with the Kubernetes API while that is down", async () => {
+  const { box, clock, ports, runtime, world } = await start();
+  world.api.reachable = false;
+  box.hang();
+  await clock.sleep(25 * minutes);
+  expect(await findInGpus(runtime, ports)).toMatchObject([{ kind: "gpus-unread", hands: expect.stringContaining("Kubernetes API") }]);
+});
+
 test("the metrics and the machine's page show a fault while it is open", async () => {
   const site = await start();
   const app = createApp(operatorOf(site), { tokens });
