@@ -67,13 +67,15 @@ export function findRepairWork(
   );
 
   /** The last answer stays in use while the API is down, so that its outage does not alert people of every repair. */
-  async function isEmpty({ entry, hold, machine: { name } }: MachineFacts, deadline: number): Promise<boolean> {
+  async function isEmpty({ entry, hold, incident, machine: { name } }: MachineFacts, deadline: number): Promise<boolean> {
     const last = answers.get(name);
     const mayAsk = cluster.seen()?.reachable && clock.mono() < deadline && (!last || clock.mono() >= last.until);
     const pods = mayAsk ? await cluster.podsWithOwners(name, timeoutOn(clock, askMs)).catch(ignoreDeviceFailure) : undefined;
     if (!pods) return last?.isEmpty === true;
-    // Pods that have left may have nowhere else to run. After a hold or a quarantine, people know that already.
-    const isKnown = hold !== undefined || entry.quarantine !== undefined || entry.want === "off";
+    // A held machine may still serve. If it crashes, Kubernetes evicts its pods, and they stay terminating.
+    const hasLostPods = incident?.announced !== true && pods.some(({ deleting }) => deleting);
+    // Pods that have left may have nowhere else to run. After planned work or a quarantine, people know that already.
+    const isKnown = (hold !== undefined && !hasLostPods) || entry.quarantine !== undefined || entry.want === "off";
     const empty = findStuckPods(pods).length === 0 && (isKnown || (await isCovered?.(name)) === true);
     answers.set(name, { isEmpty: empty, until: clock.mono() + (empty ? keptMs.empty : keptMs.occupied) });
     return empty;

@@ -111,6 +111,24 @@ test(
   }),
 );
 
+test(
+  "the crash of a held machine alerts only if a workload is left without a pod",
+  inHall(2, async (hall) => {
+    const { box, clock, type, world } = hall;
+    const web = { name: "web", owner: "Deployment/web" };
+    world.machine("reserve-1").pods.push(web);
+    box(1).pods = [{ name: "api", owner: "Deployment/api" }];
+    box(2).pods = [web];
+    await type("lightsout hold g001 g002 --for 1d --reason demo");
+    for (const number of [1, 2]) box(number).feed(false);
+    // Kubernetes evicts the pods before the outage is reported, so neither counts as stuck.
+    await clock.sleep(3 * minutes);
+    for (const one of [box(1), box(2)]) one.pods = one.pods.map((pod) => ({ ...pod, evicted: true }));
+    await clock.sleep(20 * minutes);
+    expect(leads(hall)).toEqual([expect.stringContaining("g001 is down")]);
+  }),
+);
+
 test.each(["cp-1", "g001"])("a held control plane or storage node that loses power alerts once: %s", (name) =>
   inHall(1, async ({ clock, rings, type, world }) => {
     world.ports.storage.nodes = async () => new Map([["g001", "it runs Ceph OSD 3"]]);
