@@ -56,12 +56,14 @@ function findProblems(watched: ReadonlyMap<string, Watched>, now: number): Probl
   const stuck = [...watched].flatMap(([machine, state]) =>
     stuckPods(state, now).map((one) => ({ ...one, machine, isClosed: state.isClosed })),
   );
-  // A repair that cannot start has its own notification, so the pods of all such machines are only one piece of news.
+  // A repair that cannot start has its own notification, so the pods of all such machines are only one problem.
   return [...Map.groupBy(stuck, ({ isClosed, machine }) => (isClosed ? machine : undefined))].map(([subject, group]) => {
     const machines = [...new Set(group.map(({ machine }) => machine))];
+    const needsOperator = group.some(({ isClosed, pod }) => isClosed || pod.isRestricted);
     return {
       kind: "gpu-pods-stuck",
-      ...(subject === undefined ? { severity: "news", afterMs: minuteMs } : { severity: "normal", subject }),
+      severity: needsOperator ? "normal" : "news",
+      ...(subject === undefined ? { afterMs: minuteMs } : { subject }),
       machines,
       what: `${counted(group.length, "crashed GPU pod")} cannot leave ${listed(machines)}: ${listed(group.map(({ text }) => text))}`,
       why: "A GPU is faulty, and Kubernetes restarts a crashed pod on the same cards",

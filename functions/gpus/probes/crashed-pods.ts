@@ -8,6 +8,8 @@ export interface CrashedPod extends PodIdentity {
   readonly isTerminating: boolean;
   /** Why the pod may not be evicted now. */
   readonly whyStays: string | undefined;
+  /** An operator's setting, such as a hold or the trust level, forbids evictions from the machine. */
+  readonly isRestricted: boolean;
 }
 
 interface CrashedPods {
@@ -42,7 +44,8 @@ export async function readCrashedPods(
   ]);
   if (!node || !hasBrokenGpu(inventory.machine(machine), node, record, inventory.site)) return none;
 
-  const obstacle = acceptsGpuPods(node) ? "the repair has not started" : await evictions.obstacleForCrashed(machine, node);
+  const restriction = await evictions.obstacleForCrashed(machine, node);
+  const obstacle = restriction ?? (acceptsGpuPods(node) ? "the repair has not started" : undefined);
   const mayEvictAny = obstacle === undefined && views.values().some((pod) => !pod.deleting && whyKept(pod) === undefined);
   const previews = new Map((mayEvictAny ? await cluster.previewDrain(machine, signal) : []).map(({ is, pod }) => [pod, is]));
   const crashed = pods.filter(isCrashedInPlace).flatMap(({ deleting = false, name, namespace, uid }): CrashedPod[] => {
@@ -50,7 +53,9 @@ export async function readCrashedPods(
     if (!pod) return [];
     const refusal = refusals[previews.get(fullName(pod)) ?? "evictable"];
     const whyStays = deleting ? undefined : (whyKept(pod) ?? (obstacle && `${machine}: ${obstacle}`) ?? refusal);
-    return [{ name, namespace, uid, workload: workloadOf(pod), isTerminating: deleting, whyStays }];
+    return [
+      { name, namespace, uid, workload: workloadOf(pod), isTerminating: deleting, whyStays, isRestricted: restriction !== undefined },
+    ];
   });
   return { crashed, uids: pods.map(({ uid }) => uid) };
 }

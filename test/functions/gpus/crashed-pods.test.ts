@@ -8,7 +8,7 @@ import { job, machine, settings, start } from "./rig.ts";
 const crashed = { name: "tune-0", owner: "StatefulSet/tune", risk: "gpu", notReady: true } as const;
 const bystanders = [job, { name: "web", owner: "ReplicaSet/web", notReady: true }, { ...crashed, name: "exporter", daemonSet: true }];
 const stuckIn = async (rig) => (await rig.entries()).filter(({ kind }) => kind === "gpu-pods-stuck");
-const naming = (why: string, severity = "normal") => [{ severity, what: expect.stringMatching(`default/tune-0 .*${why}`) }];
+const naming = (why: string) => [{ severity: "normal", what: expect.stringMatching(`default/tune-0 .*${why}`) }];
 
 async function withGpuOutOfService(options = {}) {
   const site = await start(options);
@@ -89,7 +89,7 @@ describe("a pod that must stay is named", () => {
     box.pods = [job, crashed];
     await fail();
     await rig.pass(3);
-    expect(await stuckIn(rig)).toMatchObject(naming("has not started", "news"));
+    expect(await stuckIn(rig)).toMatchObject(naming("trust is ask"));
     await rig.answer(await nth(), true);
     await rig.pass(1);
     expect(box.pods).toEqual([job]);

@@ -14,7 +14,7 @@ test(
 );
 
 test(
-  "a pod that crashes long after its GPU went out of service, and must stay, rings once",
+  "a pod that crashes long after its GPU went out of service, and must stay, rings once with its own headline and advice",
   inHall(1, async ({ box, clock, rings }) => {
     box(1).gpus.fail({ xid: 54, curedBy: "never" });
     await clock.sleep(20 * minutes);
@@ -22,5 +22,16 @@ test(
     await clock.sleep(20 * minutes);
     const texts = rings.map(({ text }) => text);
     expect(texts.filter((text) => text.includes("tune-0 (a PodDisruptionBudget"))).toHaveLength(1);
+    expect(rings.at(-1)).toMatchObject({ lead: expect.stringContaining("tune-0"), advice: expect.stringContaining("describe pod") });
+  }),
+);
+
+test(
+  "the one message about a faulty GPU of a held machine names the crashed pod and the hold",
+  inHall(1, async ({ box, clock, rings, type }) => {
+    await type("lightsout hold g001 --for 1d --reason benchmark");
+    box(1).gpus.fail();
+    await clock.sleep(15 * minutes);
+    expect(rings.map(({ text }) => text)).toEqual([expect.stringContaining("default/work-g001 (g001: held by")]);
   }),
 );
