@@ -75,6 +75,9 @@ const ordered =
   (state: Tile["state"], says: string) =>
   ({ entry }: MachineFacts): State => ({ state, says, why: `${personText(entry.by)}: ${entry.why}`, since: timeOf(entry.since) });
 
+const gpuOutOfService = ({ outForRepair: out }: MachineStatus): State | undefined =>
+  out?.reason === "gpu" ? { state: "fault", says: "GPU out of service", why: out.text, since: timeOf(out.since) } : undefined;
+
 /** The wording for the machine's own condition, regardless of any run, hold or quarantine. */
 const conditions: Wording = {
   asleep: ordered("asleep", "Asleep"),
@@ -87,9 +90,9 @@ const conditions: Wording = {
     const fault = gpuFaultOf(facts);
     return { state: "fault", says: "GPU fault", why: fault && judgeFault(fault).cause, since: fault?.openedAt };
   },
-  "gpu-missing": (facts) => {
+  "gpu-missing": (facts, status) => {
     const of = expectedGpus(facts);
-    return { state: "fault", says: "GPU missing", why: `its Node offers ${of - missingGpus(facts)} of ${of}` };
+    return gpuOutOfService(status) ?? { state: "fault", says: "GPU missing", why: `its Node offers ${of - missingGpus(facts)} of ${of}` };
   },
   "bmc-silent": ({ power }) => ({
     state: "fault",
@@ -98,10 +101,7 @@ const conditions: Wording = {
     since: timeOf(power?.silent?.since),
   }),
   cordoned: () => ({ state: "ready", says: "Cordoned" }),
-  ready: (_, { outForRepair: out }) =>
-    out?.reason === "gpu"
-      ? { state: "fault", says: "GPU out of service", why: out.text, since: timeOf(out.since) }
-      : { state: "ready", says: "Ready" },
+  ready: (_, status) => gpuOutOfService(status) ?? { state: "ready", says: "Ready" },
   on: () => ({ state: "ready", says: "On" }),
   "no-node": () => ({ state: "unknown", says: "No Node" }),
 };

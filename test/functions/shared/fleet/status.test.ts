@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/machine-table.ts";
+import { noGpuPods } from "#adapters/cluster/port.ts";
 import { statesOf } from "#adapters/notify/wording.ts";
 import { stateOfMachine } from "#adapters/triggers/mqtt/states.ts";
 import { powerKey, powerReadSince } from "#events";
@@ -44,6 +45,7 @@ const press = (to: "on" | "off") => (site: Site) => host(site).press(to);
 const until = (power: "on" | "off") => (site: Site) => site.until(`it is ${power}`, () => host(site).power() === power);
 const quarantine = ({ runtime }: Site) =>
   runtime.ledger.change(machine, (now) => ({ ...now, quarantine: { reason: "smoke", run: "r", since: "2026-01-01T00:00:00Z" } }));
+const loseGpu = (site: Site) => Object.assign(host(site).host, { gpusMissing: 1 });
 const cordon = (site: Site) => Object.assign(host(site).node, { unschedulable: true });
 const leaveCordon = ({ runtime }: Site) =>
   runtime.ledger.change(machine, (now) => ({ ...now, left: { run: "r", obligations: [{ kind: "cordon", machine, undo: "uncordon" }] } }));
@@ -69,7 +71,9 @@ const situations = [
     "BMC not responding | Ready / no answer | Ready | ready | ready"],
   ["is in a cluster that does not answer", [(site) => Object.assign(site.world.api, { reachable: false }), pass(1)],
     "Unknown | ? / on | not known to be Ready | unknown | -"],
-  ["lacks a GPU", [(site) => Object.assign(host(site).host, { gpusMissing: 1 }), pass(1)],
+  ["lacks a GPU that is out of service", [loseGpu, (site) => Object.assign(host(site).node.labels, { [noGpuPods]: "mine" }), pass(1)],
+    "GPU out of service | Ready / on | Ready | ready | ready"],
+  ["lacks a GPU", [loseGpu, pass(1)],
     "GPU missing | Ready / on | Ready | ready | ready"],
   ["is held", [hold, pass(1)],
     "Held by alice | Ready / on | held | ready | ready"],
