@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { renderProblem } from "#events";
 import { problemsOfMachines } from "#events/attention/machines.ts";
 import type { SiteRecords } from "#events/attention/site.ts";
+import { problemsOfWaits } from "#events/attention/waits.ts";
 
 const entriesOfMachines = (site) => problemsOfMachines(site).map(renderProblem);
 
@@ -42,6 +43,15 @@ test("a silent BMC is urgent if its machine is down, because nobody else can bri
     },
     { severity: "normal", machines: ["gpu-02"], what: "gpu-02 is not protected by automatic recovery: no response from its BMC" },
   ]);
+});
+
+test.each([
+  ["storm", "lightsout recover gpu-01"],
+  ["storage", "lightsout cancel r1"],
+])("behind the guard %s, the first command that changes something is %s", (guard, command) => {
+  const runs = site.runs.map((run) => ({ ...run, guard, obligations: [] }));
+  const [{ advice }] = problemsOfWaits({ ...site, power: new Map(), offOrSilent: [], runs }).map(renderProblem);
+  expect(advice.find(({ is, readOnly }) => is === "command" && !readOnly).text).toBe(command);
 });
 
 test("a machine that is half installed is listed with its remedy, also while a recovery that waits has taken the mark over", () => {

@@ -56,6 +56,23 @@ test("a cordon alerts for a pod that fits only there, and stays listed when that
   expect(await site.entriesWithoutNews()).toEqual([]);
 });
 
+test("a cordon does not alert for a Job that is queued for busy Nodes, but for a Job that fits only there", async () => {
+  const site = await start();
+  const { ports, workloads } = site.world;
+  const { list } = ports.scheduling;
+  // The fake scheduler has only Deployments.
+  const asJob = (pod) => ({ ...pod, workload: pod.workload.replace("/Deployment/", "/Job/") });
+  ports.scheduling.list = () => list().then((load) => ({ ...load, pending: load.pending.map(asJob) }));
+  site.box("w-01").node.unschedulable = true;
+  workloads.set("queued", { replicas: 20, cpu: 30 });
+  await site.pass(250);
+  expect(workloads.pending("queued")).not.toEqual([]);
+  expect(await site.entriesWithoutNews()).toEqual([]);
+  workloads.set("pinned", { replicas: 1, nodeSelector: { "kubernetes.io/hostname": "w-01" } });
+  await site.pass(15);
+  expect(await site.entriesWithoutNews()).toMatchObject([{ why: expect.stringContaining("default/pinned-0 is waiting") }]);
+});
+
 test("short cordons that move through a rack do not add up", async () => {
   const site = await start();
   for (const name of ["w-01", "w-02", "w-01"]) {
