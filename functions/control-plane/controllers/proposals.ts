@@ -7,6 +7,7 @@ import {
   isEndedByPerson,
   isFinished,
   outcomeOfRun,
+  possibleBoot,
   previews,
   quorumLost,
   type Runs,
@@ -89,6 +90,14 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
     return booting === undefined ? note : { ...note, note: booting, isBooting: true };
   };
 
+  /** A BMC that keeps missing calls restarts its machine's grace period each time, which must not prolong the outage of the cluster. */
+  const delaysOthers = async (machine: string, { hasLasted }: MemberState): Promise<boolean> => {
+    if (hasLasted) return false;
+    const life = await ports.history.life(machine);
+    if (!life?.streaks?.guessed || life.streaks.guessed.count === 1) return true;
+    return possibleBoot(life, life.graceMs, ports.history.moment())?.sign !== "bmc";
+  };
+
   /** The run that has claimed the machine and would not yield it to the recovery, such as an upgrade that is rebooting the machine. */
   const keeperOf = async ({ event, function: { id }, machine }: ActIntent): Promise<string | undefined> => {
     const holder = await runtime.claims.holder(machine);
@@ -101,6 +110,7 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
 
   /** Returns the guards' approval requests for the machine's power cycle, or the reason why it will not be power-cycled. */
   const judge = async (machine: string, state: MemberState, spec: FunctionSpec): Promise<Verdict[] | Note | string> => {
+    if (!state.hasLasted) return await noteOfWait(machine, state);
     const facts = ports.inventory.machine(machine);
     if (!isCutByOutlets(facts) && (!facts.bmc || wakesOnly(facts))) return "Lightsout cannot cut its power, so power-cycle it manually";
     const note = await noteOfProposal(machine, state);
@@ -122,7 +132,8 @@ export function createProposer(runtime: RuntimeContext, runs: Runs, ports: Ports
       if (state.is !== "answering" && (await healthyRecord.get(store, machine))) silent.push({ machine, state });
     }
     // Wait until every grace period has ended, so that one approval request names all machines that failed together.
-    if (silent.some(({ state }) => !state.hasLasted)) {
+    const delays = await Promise.all(silent.map(({ machine, state }) => delaysOthers(machine, state)));
+    if (delays.includes(true)) {
       for (const { machine, state } of silent) members[machine] = withNote(state, await noteOfWait(machine, state));
       return { ...outage, members };
     }

@@ -346,3 +346,16 @@ test("a control plane that is not power-cycled is reported at the end of its gra
   await site.pass(4);
   expect(await outage(site)).toMatchObject({ severity: "urgent", machines: ["cp-1"], why: expect.stringContaining("held by") });
 });
+
+test("a BMC that keeps falling silent delays the recovery of its own control plane only", async () => {
+  const site = await startSite({ ofSite: { ...automatic, patience: "4m" } });
+  const { bmc } = site.world.machine("cp-1");
+  hang(site, "cp-1", "cp-2");
+  for (let round = 0; round < 4; round += 1) {
+    bmc.silent = true;
+    await site.pass(1.5);
+    bmc.silent = false;
+    await site.pass(0.5);
+  }
+  expect(cuts(site)).toEqual([0, 1, 0]);
+});
