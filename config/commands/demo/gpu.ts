@@ -33,7 +33,7 @@ const machines: readonly RackMachine[] = [
 /** Options of `startLab`: a control plane, and a machine with four GPUs that may be power-cycled for them. */
 export const gpuRack = { machines, more: { pools: { gpu: { gpuFaults: { upTo: "cold-cycle", soak: "30s" } } } } };
 
-/** Lets a GPU fall off the bus while a job runs on another. With `isLemon` it does so three times. Nobody gives Lightsout an order. */
+/** Lets a GPU fall off the bus while a job runs on another. With `isLemon` the fault returns after the repair. */
 export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): void; isLemon: boolean }): Promise<GpuResult> {
   const { clock, lightsout, rack } = lab;
   const { cluster, gpuRepairs, gpus } = lightsout.ports;
@@ -56,14 +56,9 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
   rack.kube.remove("pods", "train", "default");
   say("The job has ended. A reboot does not fix Xid 79, so the machine is power-cycled");
   let last = await ended(1);
-  for (const [count, when] of isLemon
-    ? ([
-        [2, "Again,"],
-        [3, "For the third time,"],
-      ] as const)
-    : []) {
-    fail(when);
-    last = await ended(count);
+  if (isLemon) {
+    fail("Again, on the same day,");
+    last = await ended(2);
   }
 
   const [now, node, [report]] = await Promise.all([gpus.inspect(machine), cluster.node(machine), gpuRepairs.reports(machine)]);
