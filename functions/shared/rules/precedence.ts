@@ -116,7 +116,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
 
 /** Whether the run is to fence a machine that an operator has unplugged. No run can bring such a machine back. */
 const isConfirmedOff = ({ event, function: name }: Rival): boolean =>
-  name === "node-lost" && event.source.endsWith("/incidents") && fieldsOf(event.data).confirmed === true;
+  name === "node-lost" && fieldsOf(event.data).confirmed === true && event.source.endsWith("/incidents");
 
 const opposites: Partial<Record<Rival["function"], Ids>> = {
   "power-off": ["power-on", "power-cycle", "drill"],

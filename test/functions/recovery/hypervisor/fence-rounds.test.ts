@@ -5,15 +5,15 @@ import { allServe, requestFor, threeHosts, until, watchPower } from "./site.ts";
 
 const precedesPowerOff = (fact: Fact): boolean => fact.is === "done" && fact.step.endsWith("note which other nodes serve");
 
-test("if Proxmox misses a reading in every fence, the sixth fence waits, notifies the operator, and then power-cycles the VM once", () => {
+test("if Proxmox goes silent during a fence, the phone offers attest, and the VM is power-cycled once when Proxmox is back", () => {
   let proxmox: { silent: boolean };
   let rounds = 0;
-  // Proxmox answers for the VM while the loss is judged, and is silent during each fence.
+  // Proxmox answers for the VM while the loss is judged, and is silent during the fence.
   const onFact = (fact: Fact): void => {
     if (proxmox && precedesPowerOff(fact)) {
       rounds += 1;
       proxmox.silent = true;
-    } else if (fact.is === "outcome" && fact.code === "not-needed" && rounds > 0) proxmox.silent = false;
+    }
   };
   return withRig({ ...threeHosts(), onFact }, async (rig) => {
     const { box, clock, phones, world } = rig;
@@ -21,17 +21,17 @@ test("if Proxmox misses a reading in every fence, the sixth fence waits, notifie
     proxmox = box.bmc;
     box.pods.push({ name: "db-0", owner: "StatefulSet/db", hasClaims: true });
     box.hang();
-    await until(rig, "the sixth fence", () => rounds === 6);
+    await until(rig, "the fence", () => rounds === 1);
     await clock.sleep(10 * minutes);
-    expect([rounds, sent("w-01"), box.node.taintedAt]).toEqual([6, [], undefined]);
+    expect([rounds, sent("w-01"), box.node.taintedAt]).toEqual([1, [], undefined]);
     const open = phones.of(onCall).filter(({ over }) => !over);
     expect(open).toMatchObject([{ severity: "urgent", machines: expect.arrayContaining(["w-01"]) }]);
-    expect(open[0].lines.join()).toContain("node-lost of w-01 is waiting");
+    expect(open[0].lines.join()).toContain("lightsout attest w-01 off");
 
     proxmox.silent = false;
     await allServe(rig);
     await until(rig, "all messages are closed", () => phones.of(onCall).every(({ over }) => over));
-    expect([rounds, sent("w-01"), world.violations()]).toEqual([6, ["force-off", "power-on"], []]);
+    expect([rounds, sent("w-01"), world.violations()]).toEqual([1, ["force-off", "power-on"], []]);
   });
 });
 
