@@ -102,8 +102,8 @@ test("the storm guard reads the power of a lost machine once, and counts one tha
   };
   for (const machine of ["m0", "m1"]) await sources.store.kv.put("seen", powerKey(machine), { machine, state: "off", unproven: true }, 0);
   const [lost, records] = await reads({});
-  // The ledger and the incident date the failure of a machine that counts.
-  expect([lost, await reads({ bmc: { kind: "wol", can: ["on"] } })]).toEqual([[], [["m1"], records + 2]]);
+  // The ledger and the incident date the failure of a machine that counts. Only one that reads Off has its attestation read.
+  expect([lost, await reads({ bmc: { kind: "wol", can: ["on"] } })]).toEqual([[], [["m1"], records + 2 - 1]]);
 });
 
 test("recoveries that wait in a storm do not read each other's entries in the index of runs", async () => {
