@@ -29,10 +29,10 @@ export function withRepairs(site: SiteRecords, found: ReadonlyMap<string, Repair
 }
 
 /** A hold names machines only while it blocks their runs. */
-const machinesOf = (problem: Problem, { holds }: SiteRecords): readonly string[] =>
-  problem.kind === "hold" && problem.machines.length === 0
-    ? holds.filter(({ name, scope }) => scope === "machine" && problem.subject === `${scope}/${name}`).map(({ name }) => name)
-    : problem.machines;
+function machinesOf({ kind, machines, subject = "" }: Problem, heldBySubject: ReadonlyMap<string, string>): readonly string[] {
+  const held = kind === "hold" && machines.length === 0 ? heldBySubject.get(subject) : undefined;
+  return held === undefined ? machines : [held];
+}
 
 /** Whoever has requested a run expects its questions, so only those of an automatic recovery can wait. */
 const isAskedByRecovery = ({ machines, run }: Problem, site: SiteRecords): boolean =>
@@ -52,10 +52,11 @@ export function repairFields(
   site: SiteRecords,
   listed: readonly AttentionEntry[],
 ): (problem: Problem) => Partial<Pick<AttentionEntry, "outForRepair" | "severity">> {
-  const { repairs } = site;
+  const { holds, repairs } = site;
+  const heldBySubject = new Map(holds.filter(({ scope }) => scope === "machine").map(({ name }) => [`machine/${name}`, name]));
   const alerting = new Set(listed.flatMap(({ id, severity }) => (severity === "news" ? [] : id)));
   return (problem) => {
-    const machines = machinesOf(problem, site);
+    const machines = machinesOf(problem, heldBySubject);
     if (machines.length === 0 || !machines.every((machine) => repairs?.has(machine) && mayComeFromWork(problem, machine, site))) return {};
     if (problem.kind === "question" && !isAskedByRecovery(problem, site)) return {};
     // A fan that failed before the shutdown would otherwise alert people again at each boot.
