@@ -12,6 +12,7 @@ import { createHypervisors, type Hypervisors, hostKeys, type Layout, vmBmc } fro
 import { createSlowDevices, type SlowDevices } from "#test/functions/slow-devices.ts";
 import { createPhones, type OnPhone, type Phones } from "#test/simulate/phones.ts";
 import { type Process, paces, type Sabotage, startProcess } from "#test/simulate/process.ts";
+import { type Apps, type Stack, startApps } from "./apps.ts";
 
 export const minutes = 60_000;
 export const tickMs = 5000;
@@ -33,6 +34,12 @@ export interface Setup {
   readonly bootMs?: number;
   /** The target's keys in lightsout.yaml. Default: a Redfish BMC. */
   readonly targetKeys?: object;
+  /** The keys of every machine. `targetKeys` overrides them. */
+  readonly machineKeys?: (name: string, index: number) => object;
+  /** Starts a scheduler, and the storage system and database that are named. */
+  readonly apps?: Stack;
+  /** Gives the target only the record of a drill, like the other machines. */
+  readonly skipsDrill?: true;
   /** Further keys at the top of lightsout.yaml. */
   readonly siteKeys?: object;
   /** The machines that are VMs, and their hosts. */
@@ -57,6 +64,8 @@ export interface OrdinaryRig {
   readonly devices: SlowDevices;
   readonly hypervisors: Hypervisors;
   readonly phones: Phones;
+  /** Is set if the setup has `apps`. */
+  readonly apps?: Apps;
   readonly lightsout: Process;
   /** Starts another instance on the same store. The caller must kill it. */
   startInstance(name: string): Promise<Process>;
@@ -67,9 +76,7 @@ export interface OrdinaryRig {
   type: Process["type"];
 }
 
-/** Whether the machine's Node is Ready and takes pods. */
-export const serves = ({ isReady, node }: FakeMachine): boolean =>
-  isReady() && node.exists && !node.unschedulable && node.taintedAt === undefined;
+export { serves } from "./apps.ts";
 
 const bareMetal: Layout = { hosts: {} };
 
@@ -83,13 +90,14 @@ function configOf(setup: Setup, target: string): Config {
     address: `192.0.2.${index + 10}`,
     bmc: vmBmc(proxmox, name) ?? { kind: "redfish", address: `192.0.2.${index + 110}`, ...login },
     ...(name.startsWith("cp") ? { role: "control-plane", pool: "control" } : { pool: "general" }),
+    ...setup.machineKeys?.(name, index),
     ...(name === target && targetKeys),
   }));
   const written = {
     site: "test",
     trust: "auto",
     evictAfter: "30s",
-    storage: "none",
+    storage: setup.apps?.storage ? "auto" : "none",
     serving: "approve",
     people: { [onCall]: { role: "admin", ntfy: fromEnv("NTFY") } },
     machines: [...nodes, ...hosts],
@@ -127,6 +135,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const world = worldOf(config, clock, setup);
   const devices = createSlowDevices({ hasResetTime });
   const hypervisors = createHypervisors(world, clock, setup.proxmox ?? bareMetal);
+  const apps = setup.apps && startApps(world, clock, setup.apps);
   let beganAt = Number.POSITIVE_INFINITY;
   const elapsed = () => clock.mono() - beganAt;
   const note: Story = (line) => {
@@ -164,7 +173,8 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
   const begin = () => {
     beganAt = clock.mono();
   };
-  return { box: world.machine(target), world, clock, devices, hypervisors, phones, lightsout, startInstance, begin, elapsed, note, type };
+  const box = world.machine(target);
+  return { box, world, clock, devices, hypervisors, phones, apps, lightsout, startInstance, begin, elapsed, note, type };
 }
 
 const runsOf = ({ lightsout }: OrdinaryRig) => Array.fromAsync(lightsout.worker.runs.newest());
@@ -203,17 +213,17 @@ export async function runToEnd(rig: OrdinaryRig, functionId: string, cause: stri
 }
 
 /** The target passes a real drill. The others only get the record of one, which is cheaper. */
-async function drill(rig: OrdinaryRig): Promise<void> {
+async function drill(rig: OrdinaryRig, { skipsDrill }: Setup): Promise<void> {
   const { box, clock, hypervisors, lightsout, world } = rig;
   const ports: Ports = hypervisors.portsOf(world.ports, clock);
-  for (const { facts, host, name } of world.machines().filter((other) => other !== box)) {
+  for (const { facts, host, name } of world.machines().filter((other) => skipsDrill || other !== box)) {
     const record = { run: "before", offMs: 5000, bootMs: host.bootMs + 10_000, gpus: 0, at: new Date(clock.now()).toISOString() };
     const hardware = facts.bmc ? await hardwareOf(name, ports) : {};
     const mains = facts.mains && { outlets: await outletIds(name, ports), startsWithMains: true as const };
     await lightsout.worker.runtime.settings.setDrill(name, { ...record, hardware, ...mains });
   }
   await clock.sleep(minutes);
-  const end = box.facts.bmc || box.facts.mains ? await runToEnd(rig, "drill", `drill ${box.name}`) : "ok";
+  const end = !skipsDrill && (box.facts.bmc || box.facts.mains) ? await runToEnd(rig, "drill", `drill ${box.name}`) : "ok";
   if (end !== "ok") throw new Error(`The drill before the test ended as ${end}`);
   // A change to the drill's length must not shift the failure against the leases and polls.
   await clock.sleep(minutes - (clock.mono() % minutes));
@@ -230,7 +240,7 @@ export async function withRig<Result>(setup: Setup, play: (rig: OrdinaryRig) => 
   try {
     rig = await start(setup);
     if (setup.story) void noteWaits(rig);
-    await drill(rig);
+    await drill(rig, setup);
     return await play(rig);
   } finally {
     rig?.lightsout.kill();
