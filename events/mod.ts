@@ -394,6 +394,7 @@ export {
   singleRecord,
 } from "./store/typed-records.ts";
 export { withWriteHealth } from "./store/write-health.ts";
+export { backoffMs } from "./util/backoff.ts";
 export { limitBytes, readAll, TooLongError } from "./util/byte-limit.ts";
 export type { Ages, AgeTimers, Clock } from "./util/clock.ts";
 export { agesIn, createAges, scaledClock, systemClock } from "./util/clock.ts";

@@ -1,4 +1,4 @@
-import { type Clock, explain, type Stop, startPolling } from "#events";
+import { backoffMs, type Clock, explain, type Stop, startPolling } from "#events";
 import type { Inbox } from "./port.ts";
 import { chatError, unreachable } from "./request.ts";
 
@@ -59,7 +59,7 @@ export function keepListening(
   };
   const stop = startPolling(clock, listen, (tookMs) => {
     tries = tookMs > stableMs ? 0 : tries + 1;
-    return Math.min(500 * 2 ** tries, longestPauseMs) * (1 + Math.random() / 4);
+    return backoffMs(500, tries, longestPauseMs) * (1 + Math.random() / 4);
   });
   return async () => {
     await stop();

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { type Clock, coalesced, type LogRecord, type Stop, type Subject } from "#events";
+import { backoffMs, type Clock, coalesced, type LogRecord, type Stop, type Subject } from "#events";
 import type { Commits } from "./commit.ts";
 import type { StreamTable } from "./stream-table.ts";
 import { BATCH } from "./stream-table.ts";
@@ -138,7 +138,7 @@ export function createConsumers({ db, commits, clock, closing }: ConsumersOption
 
   async function redeliverLater(group: Group, seq: number, rejections: number): Promise<void> {
     try {
-      await clock.sleep(Math.min(RETRY_MAX, RETRY_FIRST * 2 ** rejections), closing);
+      await clock.sleep(backoffMs(RETRY_FIRST, rejections, RETRY_MAX), closing);
     } catch {
       return;
     }

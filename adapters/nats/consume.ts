@@ -1,8 +1,7 @@
 import type { ConsumerConfig, ConsumerInfo, ConsumerMessages, JsMsg } from "@nats-io/jetstream";
 import { AckPolicy, DeliverPolicy, JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import type { Stop } from "#events";
-import { encodeToken } from "#events";
+import { backoffMs, encodeToken, type Stop } from "#events";
 import type { Link } from "./link.ts";
 
 /**
@@ -72,7 +71,7 @@ export async function consumeStream(
     // If the acknowledgement is lost, the message is delivered again. Handlers are idempotent.
     if (settled) message.ack();
     // Without a delay, the server would deliver the message again at once, whatever its backoff setting.
-    else message.nak(Math.min(RETRY_MAX, RETRY_FIRST * 2 ** Math.min(message.info.deliveryCount - 1, 10)));
+    else message.nak(backoffMs(RETRY_FIRST, message.info.deliveryCount - 1, RETRY_MAX));
   }
 
   async function run(): Promise<void> {

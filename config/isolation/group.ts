@@ -1,6 +1,6 @@
 // Some of the site's files in one child. The child is started again when it ends, and each death is charged to the code that caused it.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type EventDefinition, explain, humanDuration, LightsoutError, RunLostError, systemClock, withinOr } from "#events";
+import { backoffMs, type EventDefinition, explain, humanDuration, LightsoutError, RunLostError, systemClock, withinOr } from "#events";
 import { withFrame } from "#events/runtime/run/faults.ts";
 import type { SupervisedRun } from "#events/runtime/run/supervised.ts";
 import { type Child, type ChildListeners, type Death, startChild } from "./child-process.ts";
@@ -52,7 +52,7 @@ const maxPauseMs = 60_000;
 /** An import gets this much more time than busy code, so that the watchdog comes first. It knows the line. */
 const importMarginMs = 3000;
 
-const backoffMs = (failures: number): number => Math.min(250 * 2 ** failures, maxPauseMs);
+const pauseAfter = (failures: number): number => backoffMs(250, failures, maxPauseMs);
 
 const located = (reason: string, culprit: Culprit | undefined): string =>
   culprit ? `${reason} (at ${culprit.at ?? culprit.file})` : reason;
@@ -75,7 +75,7 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
       const count = performance.now() - unexplained.at < 2 * maxPauseMs ? unexplained.count + 1 : 1;
       unexplained = { count, at: performance.now(), run, ofRun };
       faults.noteError("", `${reason}. Lightsout starts it again, and their open runs continue`);
-      return backoffMs(count);
+      return pauseAfter(count);
     }
     if (run !== undefined) blamed.set(run, withFrame(Object.assign(new Error(reason), { stack: "" }), culprit.at));
     if (culprit.file === importing && run === undefined)
@@ -109,7 +109,7 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
     const child = await startChild(options, listeners, closing.signal);
     if (child instanceof LightsoutError) {
       failedStarts = { count: (failedStarts?.count ?? 0) + 1, error: child };
-      restartAfter(backoffMs(failedStarts.count));
+      restartAfter(pauseAfter(failedStarts.count));
       return child;
     }
     failedStarts = undefined;

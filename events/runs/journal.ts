@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { type CloudEvent, stableId } from "../catalogue/define-event.ts";
 import { type EventStore, encodeToken } from "../store/store.ts";
+import { backoffMs } from "../util/backoff.ts";
 import type { Clock } from "../util/clock.ts";
 import { jsonText } from "../util/deep-json.ts";
 import { explain, LightsoutError, TerminalError } from "../util/errors.ts";
@@ -387,7 +388,7 @@ export function createJournal(options: {
           }
           if (fact.is === "done") storedText(fact.step, fact.result);
           if (options.givesUp?.()) throw new RunLostError(run);
-          await clock.sleep(Math.min(200 * 2 ** attempt, 5000), signal).catch(() => undefined);
+          await clock.sleep(backoffMs(200, attempt, 5000), signal).catch(() => undefined);
         }
       }
     },

@@ -1,3 +1,4 @@
+import { backoffMs } from "../util/backoff.ts";
 import type { Clock } from "../util/clock.ts";
 import { systemClock } from "../util/clock.ts";
 import { LightsoutError } from "../util/errors.ts";
@@ -196,7 +197,7 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
     const tries = (group.tries.get(seq) ?? 0) + 1;
     group.tries.set(seq, tries);
     try {
-      await clock.sleep(Math.min(RETRY_MOST, RETRY_FIRST * 2 ** (tries - 1)), closing.signal);
+      await clock.sleep(backoffMs(RETRY_FIRST, tries - 1, RETRY_MOST), closing.signal);
     } catch {
       return;
     }

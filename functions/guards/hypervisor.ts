@@ -7,6 +7,7 @@ import { readHostLoss } from "../shared/probes/host-loss.ts";
 import { judgeLastReading } from "../shared/probes/judged-loss.ts";
 import { whatAnswersOn } from "../shared/probes/mains.ts";
 import { byOperator, disrupts, isNameConfirmed, isPreflight, isShedding, recovers } from "../shared/rules/acts.ts";
+import { hasMajority } from "../shared/rules/etcd.ts";
 import { recoversHypervisor } from "../shared/rules/hypervisor.ts";
 import { type Answer, type AnswerOrQuestion, allow, ask, type BuiltinGuard, refuse, wait } from "../shared/rules/verdict.ts";
 import { isVm } from "../shared/rules/ways.ts";
@@ -136,7 +137,7 @@ function takesQuorum(guests: readonly string[], inventory: Inventory): boolean {
   if (guests.length === 0) return false;
   const voters = controlPlanesOf({ inventory });
   const stopped = voters.filter((name) => guests.includes(name)).length;
-  return stopped > 0 && 2 * stopped >= voters.length;
+  return stopped > 0 && !hasMajority(voters.length - stopped, voters.length);
 }
 
 function judgeRequest(intent: ActIntent, { blindSpot, isHostAlive, living }: GuestsSeen, inventory: Inventory): Answer {

@@ -3,6 +3,7 @@ import { type ActIntent, type Clock, ignoreDeviceFailure, type LedgerEntry, list
 import type { Ports } from "../shared/define/define.ts";
 import { controlPlanesOf } from "../shared/probes/etcd-picture.ts";
 import { isNameConfirmed } from "../shared/rules/acts.ts";
+import { hasMajority } from "../shared/rules/etcd.ts";
 import { type AnswerOrQuestion, allow, ask, wait } from "../shared/rules/verdict.ts";
 
 /** The sources of facts about the control planes when etcd cannot be asked. */
@@ -33,7 +34,8 @@ export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneS
   const others = await Promise.all(all.filter((name) => name !== machine).map((name) => stateOf(name, sources)));
   const left = others.filter(({ down }) => !down).length;
   const states = listed(others.map(({ says }) => says)) || "there is no other";
-  if (left * 2 <= all.length) return wait(`without ${machine}, ${left} of ${all.length} control planes are left (${states}). ${missing}`);
+  if (!hasMajority(left, all.length))
+    return wait(`without ${machine}, ${left} of ${all.length} control planes are left (${states}). ${missing}`);
   const facts = renewed(others.map(({ changes, says }) => `${says} ${changes}`.trim()).join(", "), intent, sources.now());
   // The runtime would also allow an approved action, but only after the quorum guard has released its slot. So allow the action here.
   if (agreedAt(facts, intent) !== undefined) return allow(`an operator confirmed that etcd keeps quorum without ${machine}`);

@@ -3,6 +3,7 @@ import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../shared/probes
 import { workerWitnessRecord } from "../shared/records/control-plane.ts";
 import { restoresQuorum } from "../shared/rules/acts.ts";
 import { isRestart } from "../shared/rules/budget.ts";
+import { hasMajority } from "../shared/rules/etcd.ts";
 import { maintenanceMarks } from "../shared/rules/maintenance.ts";
 import type { FleetView } from "./fleet-view.ts";
 
@@ -45,7 +46,7 @@ async function readQuorumLoss(machine: string, { ports }: FleetView): Promise<Re
   // If an etcd member cannot be queried, for example because it is not in the inventory, count it as healthy if its Node is Ready.
   const left = etcd?.members ? answering.length + ready.filter((node) => node.machine === undefined).length : ready.length;
   const voters = etcd?.members?.filter(({ learner }) => !learner).length ?? Math.max(nodes.length, others.length + 1);
-  return 2 * left <= voters ? { hasMember: answering.length > 0 } : undefined;
+  return hasMajority(left, voters) ? undefined : { hasMember: answering.length > 0 };
 }
 
 const pathsByView = new WeakMap<FleetView, (machine: string) => Promise<RecoveryPath>>();

@@ -1,4 +1,4 @@
-import { BusyError, type Clock, DeviceError, jsonOf } from "#events";
+import { BusyError, backoffMs, type Clock, DeviceError, jsonOf } from "#events";
 import type { KubeClient, ListOptions } from "./client.ts";
 import { field, text } from "./json.ts";
 
@@ -81,7 +81,7 @@ export async function follow(options: FollowOptions, events: FollowEvents, signa
     }
     // The first retry comes without a pause: most failures are a connection that was closed while idle.
     if (failures > 1) {
-      const pause = Math.min(maxBackoffMs, FIRST_BACKOFF_MS * 2 ** Math.min(failures - 2, 20));
+      const pause = backoffMs(FIRST_BACKOFF_MS, failures - 2, maxBackoffMs);
       await clock.sleep(pause * (0.75 + Math.random() / 2), signal).catch(() => undefined);
     }
   }

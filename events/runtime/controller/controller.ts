@@ -1,5 +1,6 @@
 import type { ProblemSource } from "../../problems/problem.ts";
 import type { Stop } from "../../store/store.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import type { Clock } from "../../util/clock.ts";
 import { explain } from "../../util/errors.ts";
 import { createPause, forEachConcurrently, jittered } from "../../util/loops.ts";
@@ -97,8 +98,8 @@ const problemsLimitMinutes = 1;
 const firstStandbyMs = 1000;
 
 /** The interval, doubled after the second and the third failure in a row. */
-const backoffMs = ({ everyMs, retryMs }: Controller, failures: number): number =>
-  retryMs ?? Math.min(maxRetryMs, everyMs * 2 ** Math.min(failures - 1, 2));
+const pauseAfterFailures = ({ everyMs, retryMs }: Controller, failures: number): number =>
+  retryMs ?? backoffMs(everyMs, Math.min(failures - 1, 2), maxRetryMs);
 
 /** Runs a controller until it is stopped. A round that fails is retried. One that hangs is aborted, left behind and retried. */
 export function runController(runtime: ControllerRuntime, controller: Controller): RunningController {
@@ -155,7 +156,7 @@ export function runController(runtime: ControllerRuntime, controller: Controller
       let nextMs = await monitor.run(roundKey, reconcile).catch(() => undefined);
       if (nextMs === undefined || monitor.hasFailed(roundKey)) {
         failures += 1;
-        nextMs = Math.min(nextMs ?? maxRetryMs, backoffMs(controller, failures));
+        nextMs = Math.min(nextMs ?? maxRetryMs, pauseAfterFailures(controller, failures));
       } else {
         failures = 0;
         if (!hooks.isStandby()) monitor.noteSuccess();

@@ -1,5 +1,6 @@
 import { replayable } from "../../runs/interruptions.ts";
 import { type Obligation, RunLostError } from "../../runs/journal.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../util/errors.ts";
 import { eitherSignal } from "../../util/time-limits.ts";
 import { elapsedSince } from "../../util/uptime.ts";
@@ -88,7 +89,7 @@ export async function withAttempts<Result>(
         await journal.append({ is: "failed", step, attempt: failed, error: explain(error) });
         if (failed >= attempts) throw error;
       }
-      const pause = Math.min(1000 * 2 ** (tries - 1), 30_000);
+      const pause = backoffMs(1000, tries - 1, 30_000);
       context.show({ status: "waiting", reason: `${step}: ${explain(error)}; trying again`, step, nextWake: runtime.clock.now() + pause });
       const again = runtime.clock.mono() + pause;
       while (runtime.clock.mono() < again) {

@@ -1,6 +1,7 @@
 import { replayable } from "../../runs/interruptions.ts";
 import { type Entry, RunLostError } from "../../runs/journal.ts";
 import { stallOf } from "../../runs/stalls.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { milliseconds } from "../../util/duration.ts";
 import { BusyError, DeviceError, explain, LightsoutError } from "../../util/errors.ts";
 import { elapsedBetween, elapsedSince, jumpSince, uptimeOf } from "../../util/uptime.ts";
@@ -169,7 +170,7 @@ export async function retryStore<Result>(
       return await ask();
     } catch (error) {
       if (error instanceof LightsoutError && final.includes(error.code)) throw error;
-      const pause = Math.min(200 * 2 ** attempt, 5000);
+      const pause = backoffMs(200, attempt, 5000);
       context.show({
         status: "waiting",
         reason: `the event store is not responding: ${explain(error)}`,
@@ -195,7 +196,7 @@ export async function persist<Answer>(context: RunContext, trouble: string, work
     } catch (error) {
       if (context.control.stopping) throw new RunLostError(context.name.run);
       if (attempt === 0) log.note("warn", `run ${context.name.run}: ${trouble} yet: ${explain(error)}`, { run: context.name.run });
-      await clock.sleep(Math.min(500 * 2 ** attempt, 5000), context.control.signal).catch(() => undefined);
+      await clock.sleep(backoffMs(500, attempt, 5000), context.control.signal).catch(() => undefined);
     }
   }
 }

@@ -9,6 +9,7 @@ import { maxClockSkewMs, type RunSummary, type Runs } from "../../runs/runs.ts";
 import { changeIncident, type Incident, incidentEventId, isRecovery, withoutManualFence } from "../../state/incidents.ts";
 import { isLeftHalfInstalled } from "../../state/ledger.ts";
 import type { Stop } from "../../store/store.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { minuteMs } from "../../util/duration.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
 import { shareReadings } from "../../util/memoize.ts";
@@ -96,7 +97,7 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
 const checkMs = 5 * minuteMs;
 
 /** How long after a round's end the next one may start without an event: 5 minutes, doubled with each round, at most a day. */
-const backoffMs = (round: number) => Math.min(checkMs * 2 ** (round - 1), 24 * 60 * minuteMs);
+const pauseAfter = (round: number) => backoffMs(checkMs, round - 1, 24 * 60 * minuteMs);
 
 /** Events from people after which all open incidents are checked again. */
 const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
@@ -228,7 +229,7 @@ async function isWorthRetrying(
   if (!last) return !hasRun;
   const { entries } = await readJournal(runtime.store, last.subject);
   const end = entries.at(-1);
-  if (end?.is !== "finished" || runtime.clock.now() - end.at < backoffMs(incident.round)) return false;
+  if (end?.is !== "finished" || runtime.clock.now() - end.at < pauseAfter(incident.round)) return false;
   if (end.status === "ok") return !hasRun && Date.parse(last.startedAt) < incident.openedAt;
   if (end.status === "superseded") return !hasCut(entries) && (await isHeldInVain(runtime, incident));
   if (!["failed", "refused", "denied"].includes(end.status) || lastDisruption(entries)) return false;

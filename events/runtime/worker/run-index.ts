@@ -7,6 +7,7 @@ import { switchedIn } from "../../runs/power-latest.ts";
 import { eventInSummary, type RunSummary, type Runs } from "../../runs/runs.ts";
 import { hadNoEffect, stallOf } from "../../runs/stalls.ts";
 import { titledReason } from "../../runs/step-titles.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import { present } from "../../util/json.ts";
 import { forEachConcurrently } from "../../util/loops.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
@@ -95,7 +96,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
           inIndex.reject(error);
           break;
         }
-        await runtime.clock.sleep(Math.min(200 * 2 ** failed, 5000), control.signal).catch(() => undefined);
+        await runtime.clock.sleep(backoffMs(200, failed, 5000), control.signal).catch(() => undefined);
         failed += 1;
       }
     }

@@ -1,6 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import {
   alertsRecord,
+  backoffMs,
   bucketCopy,
   type ControllerContext,
   createGpuRecords,
@@ -119,12 +120,12 @@ export function gpusController(
         else if (read) inspectIn(state, delayMs.repeat);
       }
     };
-    for (let retryMs = firstRetryMs; !signal.aborted; retryMs = Math.min(2 * retryMs, lastRetryMs)) {
+    for (let retries = 0; !signal.aborted; retries += 1) {
       const began = clock.mono();
       // The next inspection reports a machine that cannot be read.
       await listen().catch(() => inspectIn(state, delayMs.faulty));
-      if (clock.mono() - began > lastRetryMs) retryMs = firstRetryMs;
-      await clock.sleep(jittered(retryMs)(0), signal);
+      if (clock.mono() - began > lastRetryMs) retries = 0;
+      await clock.sleep(jittered(backoffMs(firstRetryMs, retries, lastRetryMs))(0), signal);
     }
   };
 

@@ -12,6 +12,7 @@ import {
   type SiteController,
 } from "#events";
 import { fatalDomains } from "../../shared/rules/domains.ts";
+import { hasMajority } from "../../shared/rules/etcd.ts";
 import { isVm } from "../../shared/rules/ways.ts";
 
 /** A host or a failure domain, with its control planes. */
@@ -22,7 +23,7 @@ function findSharedPlaces(controlPlanes: readonly Machine[], placesOf: (machine:
   const total = controlPlanes.length;
   return [...new Set(controlPlanes.flatMap(placesOf))].flatMap((subject) => {
     const members = controlPlanes.filter((machine) => placesOf(machine).includes(subject)).map(({ name }) => name);
-    return members.length > 1 && 2 * members.length >= total ? { subject, key: "quorum", members, total } : [];
+    return members.length > 1 && !hasMajority(total - members.length, total) ? { subject, key: "quorum", members, total } : [];
   });
 }
 

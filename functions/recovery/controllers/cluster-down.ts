@@ -16,6 +16,7 @@ import {
 } from "#events";
 import { quorumLoss } from "../../control-plane/controllers/etcd-problems.ts";
 import { apiOutageRecord, lastEtcdReading, type MemberState } from "../../shared/records/control-plane.ts";
+import { hasMajority } from "../../shared/rules/etcd.ts";
 
 /** For this long after its host has returned, a VM may be booting although no start is recorded yet. */
 const guestBootMs = 2 * minuteMs;
@@ -90,7 +91,7 @@ export async function clusterDown(
   const names = off.map(({ machine }) => machine).toSorted();
   const served = await createSeenHealthy(await picture.read(), clock).all();
   const all = new Set([...names, ...served.keys().filter(isControlPlane)]);
-  if (2 * off.length < all.size) return withSilent(unexplained, silent, waitsForHost);
+  if (hasMajority(all.size - off.length, all.size)) return withSilent(unexplained, silent, waitsForHost);
 
   const { hands: _, ...problem } = unexplained;
   const shed = off.flatMap(({ machine, shed }) => (shed ? machine : [])).toSorted();

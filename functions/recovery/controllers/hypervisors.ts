@@ -1,5 +1,6 @@
 import { hypervisorsIn, type Machine } from "#adapters/inventory/port.ts";
 import {
+  backoffMs,
   bucketCopy,
   defineTimers,
   elapsedBetween,
@@ -69,7 +70,7 @@ export function hypervisorsController(runtime: RuntimeContext, runs: Runs, ports
       const last = await runs.get(runIdOf(site, spec.id, source, idOf(requests - 1)), name);
       const end = last && outcomeOfRun(last);
       if (!end) return undefined;
-      const isRecent = clock.now() - Date.parse(last.updatedAt) < retryMs * 2 ** (requests - 1);
+      const isRecent = clock.now() - Date.parse(last.updatedAt) < backoffMs(retryMs, requests - 1);
       if (isEndedByPerson(end) || isRecent) return { why: `Its recovery ended: ${last.reason}`, ...adviceToCycle(name) };
     }
     await bus.publish(hypervisorLost, { machine: name }, { id: idOf(requests), source });

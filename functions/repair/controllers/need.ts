@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   builtinTypeOf,
   createRuns,
   dayMs,
@@ -79,4 +80,4 @@ export async function publishIfDue(need: DueRepair, runtime: RuntimeContext, { i
  * pause doubles each time, up to a day.
  */
 const restMs = (ended: RunStatus | undefined, count: number): number =>
-  count <= 3 && (ended === "ok" || ended === "superseded" || ended === "observed") ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);
+  count <= 3 && (ended === "ok" || ended === "superseded" || ended === "observed") ? 0 : backoffMs(5 * minuteMs, count - 1, dayMs);

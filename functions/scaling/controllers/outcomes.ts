@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   dayMs,
   type Entry,
   endAsleep,
@@ -18,7 +19,7 @@ import { isPlanned } from "../../shared/rules/acts.ts";
 const maxFailures = 2;
 
 /** How long the scaler leaves a machine alone after a wake or a sleep that ended with this status. */
-const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
+const leftAloneMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
 
 /** Each attempt to sleep cordons the Node, and may evict pods. So the pause doubles after each unsuccessful sleep, up to this limit. */
 const longestPauseMs = 6 * 3_600_000;
@@ -39,12 +40,12 @@ export function createOutcomeRecorder(
   const records = createScaleRecords(store);
 
   const backOff = async (machine: string, run: string, of: Kind, { at, reason = "", status }: Extract<Entry, { is: "finished" }>) => {
-    const forMs = backoffMs[status];
+    const forMs = leftAloneMs[status];
     if (forMs === undefined) return;
     await records.learn(machine, ({ backoff: last }) => {
       if (last?.run === run) return {};
       const times = last?.of === of && isRecent(last, at) ? (last.times ?? 1) + 1 : 1;
-      const pauseMs = of === "sleep" ? Math.max(forMs, Math.min(longestPauseMs, forMs * 2 ** (times - 1))) : forMs;
+      const pauseMs = of === "sleep" ? Math.max(forMs, backoffMs(forMs, times - 1, longestPauseMs)) : forMs;
       return { backoff: { of, run, times, until: at + pauseMs, why: `its last ${of} ended with status ${status}: ${reason}` } };
     });
   };

@@ -2,6 +2,9 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { EtcdAlarm, EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
 import { plainAddress } from "#events";
 
+/** Whether `serving` of all `voters` are enough for a quorum. Exactly half of them are not. */
+export const hasMajority = (serving: number, voters: number): boolean => 2 * serving > voters;
+
 /** `whole`: every voter serves. `majority`: more than half of the voters serve. `none`: etcd accepts no writes. */
 export interface EtcdHealth {
   readonly is: "whole" | "majority" | "none";
@@ -22,7 +25,7 @@ export function judgeEtcd({ members, statuses }: Pick<EtcdState, "members" | "st
   const missing = voters.filter((voter) => !serving.includes(voter)).map(({ id, name }) => name || `${id}, which has not started`);
   if (missing.length === 0) return { is: "whole", why: `all ${voters.length} etcd voters are healthy` };
   const why = `${serving.length} of ${voters.length} etcd voters are healthy, missing ${missing.join(", ")}`;
-  return { is: serving.length * 2 > voters.length ? "majority" : "none", why };
+  return { is: hasMajority(serving.length, voters.length) ? "majority" : "none", why };
 }
 
 /**
@@ -108,7 +111,7 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdState, self: stri
   }
   if (ofTwo && voters.length === 2 && others.length === 1)
     return { safe: true, why: "it is one of two etcd members, the other is healthy, and an operator confirmed its name", leads: false };
-  if (others.length * 2 <= voters.length)
+  if (!hasMajority(others.length, voters.length))
     return no(`without ${self}, ${others.length} of ${voters.length} etcd voters are left, which is not a majority`);
   const why = `without ${self}, ${others.length} of ${voters.length} etcd voters are left, all healthy`;
   return { safe: true, why, leads: me !== undefined && leaders.has(me.id) };

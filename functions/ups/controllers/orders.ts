@@ -1,7 +1,9 @@
 import {
+  backoffMs,
   builtinTypeOf,
   defineTimers,
   type EventDefinition,
+  minuteMs,
   outcomeOfRun,
   type RunStatus,
   type RunSummary,
@@ -90,7 +92,7 @@ export function createOrders<Data extends { machine: string }>(
     },
     /** Whether the run ended long enough ago for another attempt. The pause doubles from 30 seconds to 16 minutes. */
     mayRepeat: (order: Order | undefined): boolean =>
-      order !== undefined && hasEnded(order) && clock.mono() - order.at >= 30_000 * 2 ** Math.min(order.attempt, 5),
+      order !== undefined && hasEnded(order) && clock.mono() - order.at >= backoffMs(30_000, order.attempt, 16 * minuteMs),
     async give(data: Data, cause: string): Promise<void> {
       const id = stableId(name, data.machine, runtime.worker(), clock.mono());
       await bus.publish(event, data, { id, source });
