@@ -93,13 +93,15 @@ export function loginCommands(program: Command, shell: Shell): void {
             ? ["You are not logged in anywhere: lightsout login <url>"]
             : table(
                 ["", "SITE", "URL", "KEY"],
-                rows.map((row) => [row.current ? "*" : " ", row.name, row.url, row.fingerprint ?? "trusted by its CA"]),
+                rows.map((row) => [row.current ? "*" : " ", row.name, row.url, row.fingerprint ?? unpinnedText(row.url)]),
               ),
         );
         return "ok";
       }),
     );
 }
+
+const unpinnedText = (url: string): string => (URL.parse(url)?.protocol === "https:" ? "trusted by its CA" : "none (not encrypted)");
 
 async function logInPerson(shell: Shell, person: string, { browser, config }: Options, url: string | undefined): Promise<"ok"> {
   const { globals, hooks } = shell;

@@ -70,6 +70,10 @@ export function demoCommand(program: Command, shell: Shell): void {
         "inject a fault; rollback: the new Talos does not boot; boot: the first machine fails to wake; lemon: a GPU keeps failing; deaf: an AMT hangs",
       ).choices(Object.keys(storyOf)),
     )
+    .addHelpText(
+      "after",
+      "\nThe demo listens on 127.0.0.1:7480. For another port, set LIGHTSOUT_LISTEN=127.0.0.1:7481 for the demo, and LIGHTSOUT_URL=http://127.0.0.1:7481 for other commands.",
+    )
     .action(
       shell.action((story: DemoOptions["story"], { alert, all, fault, functions, nats, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
