@@ -4,19 +4,19 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewStart } from "../shared/previews/power.ts";
 import { bootTimeout } from "../shared/probes/lost.ts";
 import { askQuorum } from "../shared/probes/quorum.ts";
-import { type Agents, agentsIn, agentsStep } from "../shared/rules/journals.ts";
+import { agentsIn, agentsStep } from "../shared/rules/journals.ts";
 import { isCutByOutlets } from "../shared/rules/mains.ts";
 import { whyNeedless } from "../shared/rules/quorum-loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
-import { bringBack, finishingRestart, type RestartPorts } from "../shared/steps/bring-back.ts";
-import { checkRecovered } from "../shared/steps/checks.ts";
+import { bringBack, finishingRestart } from "../shared/steps/bring-back.ts";
 import { withLastReading } from "../shared/steps/last-reading.ts";
 import { cutMains } from "../shared/steps/mains.ts";
 import { forceOff, stayOff } from "../shared/steps/power.ts";
-import { proveReturned, uncordon, untilTheClusterAnswers } from "../shared/steps/service.ts";
+import { proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
 import { type Adapt, unlessNeedless } from "../shared/steps/steps.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
 import { inAnyBoot } from "../shared/steps/takes-pods.ts";
+import { returnRecovered } from "../shared/steps/uncordon-verified.ts";
 
 /**
  * Power-cycle an unresponsive control plane once while etcd has no quorum, without a cordon or a taint, and verify it when the Kubernetes
@@ -30,7 +30,7 @@ export default defineRunbook(
       after: finishingRestart.after,
       async finish(run) {
         await bringBack(run);
-        await finishRecovery(run.machine, agentsIn(run.entries), run.step, run.ports);
+        await returnRecovered(run.machine, agentsIn(run.entries), run.step, run.ports);
         return { is: "done" };
       },
     },
@@ -74,7 +74,7 @@ export default defineRunbook(
     await untilItResponds(machine, step, ports);
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, bootId);
-    await finishRecovery(machine, agents, step, ports);
+    await returnRecovered(machine, agents, step, ports);
     step.endsAs(undefined, result === "already" ? "it was found off, and was powered on" : "it was power-cycled");
     return undefined;
   },
@@ -111,11 +111,4 @@ async function untilItResponds(machine: string, step: Step, ports: Ports): Promi
   throw new TerminalError(`${machine} was powered on, but did not respond in time. It will not be power-cycled again`, {
     hint: `Check its console. To force another power cycle: lightsout power cycle ${machine} --hard --confirm ${machine}`,
   });
-}
-
-/** Checks the DaemonSets, runs the site's checks, and removes the cordon of an earlier recovery, if there is one. */
-async function finishRecovery(machine: string, agents: Agents, step: Step, ports: RestartPorts["ports"]): Promise<void> {
-  const finishChecks = await checkRecovered(machine, agents, step, ports);
-  await uncordon(machine, step, ports);
-  await finishChecks();
 }

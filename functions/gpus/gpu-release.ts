@@ -4,7 +4,7 @@ import { previewGpuRelease } from "../shared/previews/nodes.ts";
 import { setAside } from "../shared/rules/gpus/gpu-repair.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
-import { uncordon } from "../shared/steps/service.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { allowGpuPods } from "./steps/gpu-pods.ts";
 
 /**
@@ -46,7 +46,7 @@ export default defineRunbook(
       return entry.want !== "off" && !entry.quarantine && node?.ready === "true";
     };
     const wasRepaired = step.self.marks.includes("no-gpu-pods");
-    if (wasRepaired && (await step.read("see whether it serves", mayServe))) await uncordon(machine, step, ports);
+    if (wasRepaired && (await step.read("see whether it serves", mayServe))) await uncordonWhenBack(machine, {}, step, ports);
     return "GPU pods can be scheduled on it again";
   },
 );

@@ -6,14 +6,13 @@ import { seriousFaults } from "../shared/rules/gpus/gpu-storms.ts";
 import { allowedLevels, type RestartLevel } from "../shared/rules/ladder.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { takingDown, untilBackThenAnew } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { drain } from "../shared/steps/drain.ts";
 import { cordonUnless, restart } from "../shared/steps/restart.ts";
-import { uncordon } from "../shared/steps/service.ts";
 import { outageAttempts, prefixed } from "../shared/steps/steps.ts";
 import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { requireTalosRunning } from "../shared/steps/talos-health.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { untilBack } from "./steps/gpu-proof.ts";
 import { notedOn } from "./steps/gpu-repair.ts";
 
@@ -33,7 +32,7 @@ export default defineRunbook(
         const isOpen = async () => (await ports.gpuRepairs.request(machine)) !== undefined;
         if (sequel.is !== "anew" || (await step.read("see whether the request is open", isOpen))) return sequel;
         await requireTalosRunning(machine, step, ports);
-        await uncordon(machine, step, ports);
+        await uncordonWhenBack(machine, {}, step, ports);
         return { is: "done" };
       },
     },

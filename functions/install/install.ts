@@ -6,7 +6,7 @@ import { passive } from "../shared/rules/traits.ts";
 import { agreedTo, type Question } from "../shared/steps/agreed.ts";
 import { disarmEarlier } from "../shared/steps/arm.ts";
 import { proveJoined } from "../shared/steps/joined.ts";
-import { uncordon } from "../shared/steps/service.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { isAgreed } from "./steps/cluster-plan.ts";
 import { type DiskPlan, isAsShown, planDisks } from "./steps/disks.ts";
 import { requireAccepted } from "./steps/dry-run.ts";
@@ -57,7 +57,7 @@ export default defineRunbook(
     // If there is no cluster yet, a control plane waits for etcd. The run that starts etcd verifies the rest.
     if (!joins) return;
     await proveJoined(machine, step, ports, null);
-    await uncordon(machine, step, ports);
+    await uncordonWhenBack(machine, {}, step, ports);
   },
 );
 

@@ -6,7 +6,6 @@ import { type BootSeen, lookAtBoot } from "../shared/probes/start.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRestart } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { drain } from "../shared/steps/drain.ts";
 import { actWhenDrained } from "../shared/steps/drained.ts";
@@ -17,6 +16,7 @@ import { noteSystem, proveReturned } from "../shared/steps/service.ts";
 import { channelOf } from "../shared/steps/switch-off.ts";
 import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { rebootThroughFirmware } from "../shared/steps/talos-role.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 
 /** Drain a machine, reboot it through Talos and its firmware, and check that it returns. Any restart since the request fulfils it. */
 export default defineRunbook(

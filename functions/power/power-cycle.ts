@@ -8,7 +8,6 @@ import { passive } from "../shared/rules/traits.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRestart } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { takeOutOfService } from "../shared/steps/drain.ts";
 import { startGuests } from "../shared/steps/guests.ts";
@@ -19,6 +18,7 @@ import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
 import { askIfSwitchedOff, refuseIfOff, switchOff } from "../shared/steps/switch-off.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
 import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { requireWayToSwitchOff } from "../shared/steps/wake-only.ts";
 
 /**

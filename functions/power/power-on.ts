@@ -5,7 +5,6 @@ import { passive } from "../shared/rules/traits.ts";
 import { probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { startGuests } from "../shared/steps/guests.ts";
 import { memberHealthy } from "../shared/steps/joined.ts";
 import { stayOffSince } from "../shared/steps/power.ts";
@@ -13,6 +12,7 @@ import { noteBefore, proveReturned, untilTheClusterAnswers } from "../shared/ste
 import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
 import { inAnyBoot, noteLastAgents } from "../shared/steps/takes-pods.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 
 /** Power a machine on, verify it and return it to service. */
 export default defineRunbook(

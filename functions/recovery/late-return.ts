@@ -5,11 +5,11 @@ import { previewLateReturn } from "../shared/previews/nodes.ts";
 import { whyNotReturned } from "../shared/probes/late-return.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
 import { untilCephUnblocks } from "../shared/steps/ceph-blocklist.ts";
-import { checkRecovered, quarantining } from "../shared/steps/checks.ts";
-import { proveReturned, uncordon } from "../shared/steps/service.ts";
+import { proveReturned } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import { outageAttempts, prefixed } from "../shared/steps/steps.ts";
 import { inAnyBoot } from "../shared/steps/takes-pods.ts";
+import { quarantining, returnRecovered } from "../shared/steps/uncordon-verified.ts";
 import { finishLateWake } from "../shared/steps/waking.ts";
 
 /**
@@ -46,17 +46,20 @@ export default defineRunbook(
     await proveReturned(machine, step, ports, bootBefore, systemBefore);
     const sleep = await noteSleep(machine, step, ports);
     if (sleep) await finishLateWake(machine, sleep, step, ports);
-    const finishChecks = await checkRecovered(machine, inAnyBoot(daemonSets), step, ports, quarantining(machine, step, ports, recovery));
-    await untilCephUnblocks(machine, prefixed(step, "before the last check: "), ports);
-
-    // Minutes may have passed, in which an operator may have put the machine on hold.
-    await step.run("check that it may still return", mayReturn, { guarded: true });
-    if (awakeFor)
-      await step.run("keep it awake", () => ports.capacity.keepAwake(machine, milliseconds(awakeFor), "it was woken on request"));
-    await uncordon(machine, step, ports);
-    await step.run("end its quarantine", () => ports.restrictions.endQuarantineOf(machine, recovery), { attempts: outageAttempts });
-    await reportReturn(machine, step, ports);
-    await finishChecks();
+    await returnRecovered(machine, inAnyBoot(daemonSets), step, ports, {
+      onFailure: quarantining(machine, step, ports, recovery),
+      async beforeUncordon() {
+        await untilCephUnblocks(machine, prefixed(step, "before the last check: "), ports);
+        // Minutes may have passed, in which an operator may have put the machine on hold.
+        await step.run("check that it may still return", mayReturn, { guarded: true });
+        if (awakeFor)
+          await step.run("keep it awake", () => ports.capacity.keepAwake(machine, milliseconds(awakeFor), "it was woken on request"));
+      },
+      async afterUncordon() {
+        await step.run("end its quarantine", () => ports.restrictions.endQuarantineOf(machine, recovery), { attempts: outageAttempts });
+        await reportReturn(machine, step, ports);
+      },
+    });
     step.endsAs(undefined, "it came back after the run that waited for it had ended");
   },
 );

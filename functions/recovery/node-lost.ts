@@ -6,14 +6,14 @@ import type { Agents } from "../shared/rules/journals.ts";
 import type { LossEvidence } from "../shared/rules/recovery/loss.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { finishingRecovery } from "../shared/steps/bring-back.ts";
-import { checkRecovered, type FinishChecks, uncordonWhenBack } from "../shared/steps/checks.ts";
 import { stayOff } from "../shared/steps/power.ts";
-import { type Before, noteBefore, returnToService, uncordon, verifyReturn } from "../shared/steps/service.ts";
+import { type Before, noteBefore, returnToService, verifyReturn } from "../shared/steps/service.ts";
 import { noteSleep } from "../shared/steps/sleeper.ts";
 import type { FailIf } from "../shared/steps/steps.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
 import { noteLastAgents } from "../shared/steps/takes-pods.ts";
 import { whyTalosIsUnchecked } from "../shared/steps/talos-health.ts";
+import { returnRecovered, uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { falseProof } from "./steps/false-proof.ts";
 import { type Fenced, fenceLost } from "./steps/fence-lost.ts";
 import { askIfFoundOff, evidenceWith } from "./steps/lost.ts";
@@ -72,8 +72,7 @@ export default defineRunbook(
 
     const fence = await forceOffAndFreePods(event.data, loss, evidence, step, ports);
     await powerOnAfterFence(machine, fence, step, ports);
-    const finishChecks = await verifyAndUncordon(machine, evidence, fence, step, ports);
-    await reportRecovery(machine, fence, finishChecks, step, ports);
+    await verifyAndUncordon(machine, evidence, fence, step, ports);
   },
 );
 
@@ -151,15 +150,20 @@ async function powerOnAfterFence(machine: string, fence: Fence, step: Step, port
 
 /**
  * Removes the taint once the Node reports a new boot, and uncordons the Node when it is Ready with its GPUs and DaemonSets. If
- * the machine does not return, the run fails and operators are notified: there is no second power cycle. Returns the site's checks that can
- * only run after the uncordon.
+ * the machine does not return, the run fails and operators are notified: there is no second power cycle.
  */
-async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fence, step: Step, ports: Ports): Promise<FinishChecks> {
+async function verifyAndUncordon(machine: string, evidence: SavedEvidence, fence: Fence, step: Step, ports: Ports): Promise<void> {
   const { before, daemonSets } = evidence;
   await verifyReturn(machine, before, step, ports, fence.ifStillRuns);
-  const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
-  await uncordon(machine, step, ports);
-  return finishChecks;
+  let result = results[fence.outcome];
+  const afterUncordon = async (): Promise<void> => {
+    const unchecked = await reportRecovery(machine, fence, step, ports);
+    if (unchecked) result += `. ${unchecked}`;
+    if (fence.usedOutletsForDeadBmc) await untilBmcAnswers(machine, step, ports);
+  };
+  await returnRecovered(machine, daemonSets, step, ports, { afterUncordon });
+  // The code `needless` keeps a machine that somebody else has started from counting as a recovery by Lightsout.
+  step.endsAs(fence.outcome === "started-by-others" ? "needless" : undefined, result);
 }
 
 const results: Readonly<Record<Fenced["outcome"], string>> = {
@@ -168,16 +172,12 @@ const results: Readonly<Record<Fenced["outcome"], string>> = {
   "started-by-others": "it was off, and somebody else powered it on",
 };
 
-/** Writes a Kubernetes Event for the Node, runs the last checks, and sets the run's result. */
-async function reportRecovery(machine: string, fence: Fence, finishChecks: FinishChecks, step: Step, ports: Ports): Promise<void> {
+/** Writes a Kubernetes Event for the Node. Returns why Talos could not be checked, if that is so. */
+async function reportRecovery(machine: string, fence: Fence, step: Step, ports: Ports): Promise<string | null | undefined> {
   const wasStartedByOthers = fence.outcome === "started-by-others";
   const message = `${wasStartedByOthers ? "verified" : "brought back and verified"} by run ${step.self.run}`;
-  const unchecked = await step.run("report", async (signal) => {
+  return await step.run("report", async (signal) => {
     await ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" });
     return await ifAnswered(() => whyTalosIsUnchecked(machine, step, ports, signal), signal);
   });
-  if (fence.usedOutletsForDeadBmc) await untilBmcAnswers(machine, step, ports);
-  await finishChecks();
-  // The code `needless` keeps a machine that somebody else has started from counting as a recovery by Lightsout.
-  step.endsAs(wasStartedByOthers ? "needless" : undefined, [results[fence.outcome], unchecked].filter(Boolean).join(". "));
 }

@@ -5,7 +5,6 @@ import { previewRevive } from "../shared/previews/power.ts";
 import { proveAlive } from "../shared/steps/alive.ts";
 import { disarmEarlier } from "../shared/steps/arm.ts";
 import { finishRestart, noteRevival } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { detachedOrAgreed } from "../shared/steps/detached.ts";
 import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { startGuests } from "../shared/steps/guests.ts";
@@ -15,6 +14,7 @@ import { type Before, cordon, noteBefore, orBackInService, proveReturned, untilT
 import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
 import { halt } from "../shared/steps/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "../shared/steps/switch-on.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { restartBeforeCut, stillSilent } from "./steps/restart-first.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./steps/revival.ts";
 

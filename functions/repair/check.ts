@@ -4,12 +4,12 @@ import { checkRequested, listed, RefusedError, type Step } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewCheck } from "../shared/previews/nodes.ts";
-import { byNames, requireChecks, requireJobsAllowed, returnChecked, uncordonChecked } from "../shared/steps/checks.ts";
+import { byNames, requireChecks, requireJobsAllowed } from "../shared/steps/checks.ts";
 import { drain } from "../shared/steps/drain.ts";
 import { cordon } from "../shared/steps/service.ts";
 import { agentsInWords, agentsOn } from "../shared/steps/takes-pods.ts";
 import { requireTalosRunning } from "../shared/steps/talos-health.ts";
-import { findUnverifiedChange, requireSettingsApplied } from "../shared/steps/unverified-change.ts";
+import { returnChecked, uncordonChecked } from "../shared/steps/uncordon-verified.ts";
 
 /**
  * Run a machine's checks on request, regardless of their `when`. The machine is drained for a Job, and stays cordoned if the Job fails. A
@@ -62,7 +62,6 @@ async function isOutOfService(machine: string, step: Step, ports: Ports): Promis
 async function checkAndReturnToService(machine: string, checks: readonly Check[], step: Step, ports: Ports): Promise<void> {
   const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), agentsInWords);
   await requireTalosRunning(machine, step, ports);
-  await requireSettingsApplied(machine, await findUnverifiedChange(machine, step, ports), step, ports);
   await returnChecked({ machine, checks, agents }, "order", step, ports);
 }
 

@@ -2,7 +2,8 @@ import { explain, LightsoutError, listed, podBlocked, RefusedError } from "#even
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewMakeRoom } from "../shared/previews/nodes.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
-import { cordon, uncordon } from "../shared/steps/service.ts";
+import { cordon } from "../shared/steps/service.ts";
+import { removeOwnCordon } from "../shared/steps/uncordon.ts";
 import { evictAll, findEvictable, readMove, recordMove, untilReplaced, untilRoomIsUsed } from "./steps/moving-pods.ts";
 
 /**
@@ -42,7 +43,7 @@ export default defineRunbook(
       const stopped = await failureOf(() => evictAll(move, pods, step, ports));
       // Some of the pods may have been evicted before a failure.
       await untilReplaced(move, stopped === undefined, step, ports);
-      await uncordon(machine, step, ports);
+      await removeOwnCordon(machine, step, ports);
       if (stopped) throw stopped;
       await untilRoomIsUsed(move, step, ports);
     });

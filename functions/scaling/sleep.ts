@@ -8,9 +8,10 @@ import { hasOnlyOutlets } from "../shared/rules/mains.ts";
 import { completeCut } from "../shared/steps/bring-back.ts";
 import { untilDetached } from "../shared/steps/detached.ts";
 import { cutMains } from "../shared/steps/mains.ts";
-import { cordon, uncordon } from "../shared/steps/service.ts";
+import { cordon } from "../shared/steps/service.ts";
 import { outageAttempts } from "../shared/steps/steps.ts";
 import { shutdownTime } from "../shared/steps/switch-off.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./steps/falling-asleep.ts";
 
 const isAsleep = async (machine: string, { capacity }: Ports): Promise<boolean> => (await capacity.of(machine)).entry.asleep === true;
@@ -28,7 +29,7 @@ export default defineRunbook(
       async finish(run) {
         const { acts, machine, ports, step } = run;
         if (acts.every(({ verb }) => verb === "cordon")) {
-          await uncordon(machine, step, ports);
+          await uncordonWhenBack(machine, {}, step, ports);
           // If the machine is already recorded as asleep, end the run: the scaler cancels the sleep of a run that has ended before its
           // shutdown.
           if (await step.read("see whether it is noted as asleep", () => isAsleep(machine, ports)))

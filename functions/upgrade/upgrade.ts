@@ -4,12 +4,13 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewUpgrade } from "../shared/previews/changes.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
-import { checkBeforeChange, checkWhenDrained, type Proof, returnChecked } from "../shared/steps/checks.ts";
+import { checkBeforeChange, checkWhenDrained, type Proof } from "../shared/steps/checks.ts";
 import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { forfeitLeadership } from "../shared/steps/etcd.ts";
-import { uncordon, untaint } from "../shared/steps/service.ts";
+import { untaint } from "../shared/steps/service.ts";
 import type { Taken } from "../shared/steps/snapshot.ts";
 import { failIfMisconfigured } from "../shared/steps/talos-health.ts";
+import { returnChecked, uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { finishUpgrade, noteProvenSystem, notStartedCold } from "./steps/finish-upgrade.ts";
 import { cycledText } from "./steps/hung-reboot.ts";
 import { movedText } from "./steps/moved.ts";
@@ -153,7 +154,7 @@ async function verifyAndUncordon(machine: string, { expected }: Preparation, out
   await requireServing(machine, step, ports);
   // The Node has the out-of-service taint only if an earlier run has left it.
   await untaint(machine, step, ports);
-  if (runsOldVersion) await uncordon(machine, step, ports);
+  if (runsOldVersion) await uncordonWhenBack(machine, {}, step, ports);
   else await returnChecked(expected, "after", step, ports);
 }
 

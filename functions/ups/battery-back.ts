@@ -6,11 +6,11 @@ import { passive } from "../shared/rules/traits.ts";
 import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "../shared/steps/alive.ts";
 import { clearNextStart } from "../shared/steps/boot.ts";
 import { beginningAnew } from "../shared/steps/bring-back.ts";
-import { uncordonWhenBack } from "../shared/steps/checks.ts";
 import { restoreMains } from "../shared/steps/outlets.ts";
 import { stayOffSince } from "../shared/steps/power.ts";
 import { proveReturned, untilTheClusterAnswers } from "../shared/steps/service.ts";
 import { switchOn } from "../shared/steps/switch-on.ts";
+import { uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 
 /** Power on and verify a machine that was shut down to save battery. Until then it is not treated as failed. */
 export default defineRunbook(

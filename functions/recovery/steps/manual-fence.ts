@@ -4,8 +4,8 @@ import type { Ports } from "../../shared/define/define.ts";
 import { manualFencePrefix, plugInWait } from "../../shared/rules/journals.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
 import { releaseStorage, StartedWhileFencedError } from "../../shared/steps/release-storage.ts";
-import { uncordon } from "../../shared/steps/service.ts";
 import { type FailIf, outageAttempts, prefixed, unlessNeedless, untilOrFail } from "../../shared/steps/steps.ts";
+import { removeOwnCordon } from "../../shared/steps/uncordon.ts";
 import { confirmedPowers, readStuckPods, signOfLife, whyUnconfirmed } from "../probes/manual-fence.ts";
 import type { Unplugged } from "./ask-to-unplug.ts";
 
@@ -50,7 +50,7 @@ export async function freePodsOfUnplugged(
     if (error instanceof StartedWhileFencedError) return true;
     throw error;
   }
-  if (step.left("cordon") && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+  if (step.left("cordon")) await removeOwnCordon(machine, step, ports);
   return false;
 }
 

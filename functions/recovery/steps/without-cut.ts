@@ -2,9 +2,9 @@ import type { Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import type { Agents } from "../../shared/rules/journals.ts";
 import { cannotBeCut } from "../../shared/rules/ways.ts";
-import { checkRecovered } from "../../shared/steps/checks.ts";
-import { type Before, uncordon, verifyReturn } from "../../shared/steps/service.ts";
+import { type Before, verifyReturn } from "../../shared/steps/service.ts";
 import { inAnyBoot } from "../../shared/steps/takes-pods.ts";
+import { returnRecovered } from "../../shared/steps/uncordon-verified.ts";
 import type { Unplugged } from "./ask-to-unplug.ts";
 import { falseProof } from "./false-proof.ts";
 import { freePodsOfUnplugged, untilPluggedIn } from "./manual-fence.ts";
@@ -65,8 +65,6 @@ async function returnUnfenced(machine: string, wasWoken: boolean, { daemonSets }
 async function checkAndUncordon(machine: string, daemonSets: Agents, step: Step, ports: Ports): Promise<string> {
   if (await step.read("check for a quarantine", () => ports.manualFences.isQuarantined(machine)))
     return `. It stays cordoned while it is quarantined. If that does not end by itself: lightsout release ${machine}`;
-  const finishChecks = await checkRecovered(machine, daemonSets, step, ports);
-  await uncordon(machine, step, ports);
-  await finishChecks();
+  await returnRecovered(machine, daemonSets, step, ports);
   return "";
 }

@@ -6,14 +6,14 @@ import { type Agents, agentsIn, bootIdIn, systemIn, witnessesIn } from "../rules
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
-import { checkRecovered, uncordonWhenBack } from "./checks.ts";
 import { finishFence } from "./fence.ts";
 import { startGuests } from "./guests.ts";
 import { cutMains } from "./mains.ts";
-import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
+import { proveReturned, untilTheClusterAnswers } from "./service.ts";
 import { shutdownTime } from "./switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./switch-on.ts";
 import { inAnyBoot } from "./takes-pods.ts";
+import { returnRecovered, uncordonWhenBack } from "./uncordon-verified.ts";
 
 // How an interrupted run brings back a machine that it took down for a restart. The run never takes the machine down a second time.
 
@@ -125,10 +125,8 @@ export const finishingRecovery: IfInterrupted<RestartPorts> = {
     const isRevival = acts.some(({ verb }) => verb === "mains-off") && !isCutByOutlets(ports.inventory.machine(machine));
     if (last && switchesOff(last.verb)) await finishFence(last, witnessesIn(entries), step, ports);
     await bringBack({ ...run, isRevival });
-    const finishChecks = await checkRecovered(machine, notedAgents(run), step, ports);
-    await uncordon(machine, step, ports);
-    if (isRevival) await untilBmcAnswers(machine, step, ports);
-    await finishChecks();
+    const afterUncordon = async () => isRevival && (await untilBmcAnswers(machine, step, ports));
+    await returnRecovered(machine, notedAgents(run), step, ports, { afterUncordon });
     return { is: "done" };
   },
 };

@@ -1,7 +1,8 @@
 import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
 import type { PublicPorts } from "../define/define.ts";
-import { cordoning, uncordon } from "./service.ts";
+import { cordoning } from "./service.ts";
 import type { Adapt } from "./steps.ts";
+import { removeOwnCordon } from "./uncordon.ts";
 
 type CordonPorts = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
 
@@ -25,8 +26,7 @@ export async function cordonLost(machine: string, step: Step, ports: CordonPorts
     await step.act("cordon again", act, { attempts: 1 });
   } catch (error) {
     // A write that got an error may have been stored.
-    if ((error instanceof RefusedError || error instanceof DeniedError) && !step.self.marks.includes("cordon"))
-      await uncordon(machine, step, ports);
+    if (error instanceof RefusedError || error instanceof DeniedError) await removeOwnCordon(machine, step, ports);
     throw error;
   }
 }

@@ -23,8 +23,8 @@ import { forceOff } from "./power.ts";
 import { pressButtonBefore } from "./power-button.ts";
 import { patience, releaseStorage, StartedWhileFencedError } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { uncordon } from "./service.ts";
 import { type Adapt, type FailIf, outageAttempts } from "./steps.ts";
+import { removeOwnCordon } from "./uncordon.ts";
 
 /**
  * How long a BMC has to force the machine off before an operator is asked to allow the use of the outlets. A BMC that is only restarting
@@ -114,12 +114,12 @@ export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, st
     });
 }
 
-/** Runs `work`. If a guard refuses or an operator declines, the machine is unchanged, so its Node is uncordoned. */
+/** Runs `work`. If a guard refuses or an operator declines, the machine is unchanged, so this run's cordon is removed. */
 async function uncordonIfRefused<Result>(machine: string, step: Step, ports: PowerCutPorts, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (error) {
-    if (error instanceof RefusedError || error instanceof DeniedError) await uncordon(machine, step, ports);
+    if (error instanceof RefusedError || error instanceof DeniedError) await removeOwnCordon(machine, step, ports);
     throw error;
   }
 }

@@ -22,10 +22,12 @@ import { isRunbook, traitsOf } from "../rules/traits.ts";
 import { clearNextStart } from "./boot.ts";
 import { bringBack, lastSwitch, takingDown } from "./bring-back.ts";
 import { observePast } from "./past-acts.ts";
-import { proveReturned, uncordon } from "./service.ts";
-import { outageAttempts, prefixed } from "./steps.ts";
+import { proveReturned } from "./service.ts";
+import { prefixed } from "./steps.ts";
 import { planUpgrade } from "./system-question.ts";
 import { runningNow, runsTarget } from "./talos.ts";
+import { removeOwnCordon, removeOwnUnrecordedCordon } from "./uncordon.ts";
+import { uncordonWhenBack } from "./uncordon-verified.ts";
 
 type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
 
@@ -92,8 +94,7 @@ async function conclude(run: Run): Promise<Sequel> {
     if (now !== null && now !== leaves(last)) return { is: "park", why: `Somebody else has powered ${machine} ${now} in the meantime` };
   }
   // The restarted run may wait a day for approval. Uncordon the Node, so that the machine is in service meanwhile, as in any new run.
-  const isOnlyCordoned = acts.at(-1)?.verb === "cordon" && (await step.read("see whose cordon it is", () => !step.left("cordon")?.run));
-  if (isOnlyCordoned) await uncordon(machine, step, ports);
+  if (acts.at(-1)?.verb === "cordon") await removeOwnCordon(machine, step, ports);
   return { is: "anew" };
 }
 
@@ -189,9 +190,8 @@ async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
   const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !portsFor(machine, ports).cluster.absent;
   if (isMarked || mayHaveCordoned) {
     await proveReturned(machine, step, ports, null);
-    // A journal that was restored from a backup lacks a cordon that was set after the backup, but the Node names the run that set it.
-    const release = (signal: AbortSignal) => ports.cluster.uncordon(machine, step.self, signal);
-    await step.run("uncordon", release, { attempts: outageAttempts, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
+    if (step.self.marks.includes("cordon")) await uncordonWhenBack(machine, {}, step, ports);
+    else await removeOwnUnrecordedCordon(machine, step, ports);
   }
   for (const clears of ["half-installed", "pending-upgrade"] as const) await step.run(`it is not ${clears}`, () => undefined, { clears });
 }

@@ -4,7 +4,8 @@ import { type Step, withBackstop } from "#events";
 import { wantsOldResult } from "../define/compat/old-result.ts";
 import type { PublicPorts } from "../define/define.ts";
 import { takeOutOfService as drainMachine } from "./drain.ts";
-import { cordon as cordonNode, uncordon as uncordonNode } from "./service.ts";
+import { cordon as cordonNode } from "./service.ts";
+import { uncordonUnchecked } from "./uncordon.ts";
 
 type Serving = Pick<PublicPorts, "inventory" | "cluster">;
 type Restricted = Pick<PublicPorts, "restrictions">;
@@ -43,5 +44,5 @@ export function cordon(machine: string, step: Step, ports: Serving, options?: Pa
  * await uncordon(machine, step, ports);
  */
 export function uncordon(machine: string, step: Step, ports: Serving): Promise<void> {
-  return uncordonNode(machine, withBackstop(step), asRestricted(ports));
+  return uncordonUnchecked(machine, withBackstop(step), asRestricted(ports));
 }

@@ -4,7 +4,7 @@ import { defineEvent, type Entry, type FunctionSpec, noteRestored, readJournal, 
 import { createJournal } from "#events/runs/journal.ts";
 import { defineFunction } from "#functions/shared/define/define.ts";
 import { forceOff, powerOn } from "#functions/shared/steps/power.ts";
-import { cordon, uncordon } from "#functions/shared/steps/service.ts";
+import { cordon, uncordon } from "#functions/shared/steps/public-service.ts";
 import { line } from "#functions/testing/mod.ts";
 import { outletOf, serves } from "../power/outlets/mains-site.ts";
 import { type Hit, type Played, play, type Story } from "./play.ts";
