@@ -1,5 +1,5 @@
 import { type FunctionSpec, listed, plural } from "#events";
-import { isRunbookId } from "#functions/shared/titles/descriptions.ts";
+import { isRunbookId } from "#functions/shared/rules/descriptions.ts";
 import { Secret } from "../schema/secret.ts";
 
 /** Whether two parts of configurations are equal, including their secrets. */

@@ -12,7 +12,7 @@ import {
 } from "#events";
 import { openFailure } from "../monitoring/supervision/failures.ts";
 import { followResults } from "../monitoring/supervision/results.ts";
-import { isRunbookId, runbookDescriptions } from "../shared/titles/descriptions.ts";
+import { isRunbookId, runbookDescriptions } from "../shared/rules/descriptions.ts";
 import { fieldsOf } from "./event-fields.ts";
 
 /** Describes the trigger of a function for display. */

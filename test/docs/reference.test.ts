@@ -1,5 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { builtinList } from "#test/runner/builtin-list.ts";
+import { read } from "./pages.ts";
 import { generatedPages, tables, written } from "./tables.ts";
 
 const pages = generatedPages.map((name) => ({ name, text: readFileSync(new URL(`../../${name}`, import.meta.url), "utf8") }));
@@ -17,4 +19,8 @@ test("the commands include one that also has subcommands, and not the one for co
   const { commands } = await tables();
   expect(commands).toMatch(/`lightsout report` .*`--since <time>`.*\n\| `lightsout report clear <machine>`/);
   expect(commands).not.toContain("lightsout complete ");
+});
+
+test("functions/builtin.ts lists every described runbook (npm run generate writes it)", () => {
+  expect(read("functions/builtin.ts")).toBe(builtinList());
 });

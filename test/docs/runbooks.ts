@@ -1,6 +1,6 @@
 import { basename, relative } from "node:path";
 import { builtinFunctions } from "#config/wire/functions.ts";
-import { runbookDescriptions } from "#functions/shared/titles/descriptions.ts";
+import { runbookDescriptions } from "#functions/shared/rules/descriptions.ts";
 import { features } from "#test/runner/layers.ts";
 import { code, table } from "./markdown.ts";
 import { files } from "./pages.ts";

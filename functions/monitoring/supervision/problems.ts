@@ -16,7 +16,7 @@ import {
   warningLine,
   warningsOfFunction,
 } from "#events";
-import { isRunbookId } from "../../shared/titles/descriptions.ts";
+import { isRunbookId } from "../../shared/rules/descriptions.ts";
 import { type OpenFailure, openFailure } from "./failures.ts";
 import { fileProblem } from "./file-problems.ts";
 import { faultsRecord } from "./records.ts";

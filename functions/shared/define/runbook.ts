@@ -1,6 +1,7 @@
 import type { ActVerb, CloudEvent, FunctionSpec, FunctionStep, IfInterrupted, Json, Step } from "#events";
 import { defaultBudget } from "../rules/budget.ts";
-import { type ActingTraits, defaultTraits, type FunctionWithTraits, type NonActingTraits, type RunbookId } from "../rules/traits.ts";
+import type { RunbookId } from "../rules/descriptions.ts";
+import { type ActingTraits, defaultTraits, type FunctionWithTraits, type NonActingTraits } from "../rules/traits.ts";
 import { askingOnce } from "./ask-once.ts";
 import { type defineFunction, type FunctionOptions, type Ports, portNames, specOf, type UnfinishedRunbook } from "./define.ts";
 import { portsFor, portsForRequest } from "./hypervisor-ports.ts";

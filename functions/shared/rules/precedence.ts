@@ -18,10 +18,11 @@ import {
   waitsFor,
 } from "#events";
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
+import type { RunbookId } from "./descriptions.ts";
 import { isApplyingFirmware } from "./firmware/journal.ts";
 import { fieldsOf, foundOff, installerStep, isInTrial, plugInWait } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
-import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
+import { type Traits, traitsById, traitsOf } from "./traits.ts";
 
 /** A run with the traits of its function. `function` is `other` unless the function is a built-in runbook or replaces one. */
 interface Rival extends Contender {

@@ -1,18 +1,8 @@
 // What guards, precedence and the interfaces need to know about a function. A built-in runbook declares it beside its handler.
 import type { CheckOccasion } from "#adapters/checks/port.ts";
 import type { FunctionSpec } from "#events";
+import type { RunbookId } from "./descriptions.ts";
 import type { Preview } from "./preview.ts";
-
-/** The ids of the built-in runbooks. */
-// biome-ignore format: one id to a line would fill a page
-export type RunbookId =
-  | "baseline-accept" | "battery-back" | "battery-off" | "bootstrap" | "check" | "cold-start" | "component-upgrade" | "config-apply"
-  | "config-rollout" | "control-plane-lost" | "csr-approver" | "drift-check" | "drift-repair" | "drill" | "drill-each"
-  | "end-eviction" | "evict-early" | "gpu-evict" | "etcd-bootstrap" | "etcd-restore" | "quorum-lost" | "hypervisor-lost"
-  | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
-  | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
-  | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"
-  | "make-room" | "scale-up" | "sleep" | "untaint" | "upgrade" | "wake";
 
 /** Phrases for what a run does to its subject: while the run works, when it has succeeded, and when it had nothing to do. */
 type Phrases = readonly [doing: string, done: string, notDone: string];

@@ -7,7 +7,7 @@ import { repairTitles } from "./repair.ts";
 import { runtimeTitles } from "./runtime.ts";
 import { scalingTitles } from "./scaling.ts";
 import { serviceTitles } from "./service.ts";
-import { createTitleLookup, type TitleTable } from "./table.ts";
+import { createTitleLookup, ownTitle, type TitleTable } from "./table.ts";
 import { upgradeTitles } from "./upgrade.ts";
 
 export const titleTables: readonly TitleTable[] = [
@@ -22,7 +22,9 @@ export const titleTables: readonly TitleTable[] = [
   scalingTitles,
 ];
 
-const lookUp = createTitleLookup(titleTables);
+// The tables are searched alone first, because a variant could otherwise take a part of a listed name for a title.
+const [listed, unlisted] = [createTitleLookup(titleTables), createTitleLookup(titleTables, ownTitle)];
+const lookUp: StepTitles = (step, journal) => listed(step, journal) ?? unlisted(step, journal);
 
 /** The position of each machine in a drill plan. Each plan is indexed only once, because it may have thousands of machines. */
 const positions = new WeakMap<readonly unknown[], ReadonlyMap<string, number>>();

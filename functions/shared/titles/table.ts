@@ -52,8 +52,11 @@ function patternOf(name: string, title: string, flags: Flags | undefined): Patte
   return { expression: new RegExp(`^${source}$`), inner: indexOf("{step}"), outlet: indexOf("{outlet}"), title, flags };
 }
 
-/** Returns a lookup in these tables. Exact names have priority; patterns are tried in order, variants first. */
-export function createTitleLookup(tables: readonly TitleTable[]): StepTitles {
+/** A name that starts with a capital letter is its own title, so a new step needs an entry only to be hidden or shown with its result. */
+export const ownTitle: StepTitles = (step) => (/^[A-Z]/.test(step) ? { title: step, ...flagsOf.shown } : undefined);
+
+/** Returns a lookup in these tables. Exact names have priority; patterns are tried in order, variants first, and then `otherwise`. */
+export function createTitleLookup(tables: readonly TitleTable[], otherwise?: StepTitles): StepTitles {
   const exact = new Map<string, StepTitle>();
   const patterns: Pattern[] = [];
   for (const kind of Object.keys(flagsOf) as (keyof TitleTable)[]) {
@@ -76,6 +79,6 @@ export function createTitleLookup(tables: readonly TitleTable[]): StepTitles {
     return undefined;
   }
 
-  const lookUp: StepTitles = (step, journal = []) => exact.get(step) ?? byPattern(step, journal);
+  const lookUp: StepTitles = (step, journal = []) => exact.get(step) ?? byPattern(step, journal) ?? otherwise?.(step);
   return lookUp;
 }

@@ -9,7 +9,7 @@ import {
   shadowsBuiltin,
   siteLocationOf,
 } from "#events";
-import { isRunbookId, runbookDescriptions } from "../../titles/descriptions.ts";
+import { isRunbookId, runbookDescriptions } from "../../rules/descriptions.ts";
 import { callback, isEvent, located, type Mistake, mistakesInCall, options, type Shape } from "./shapes.ts";
 import { eventSignatures } from "./signatures.ts";
 
@@ -32,7 +32,7 @@ function mistakesInId({ id, replaces }: FunctionSpec): Mistake[] {
     const text = `the id "${id}" belongs to a built-in function, so your function replaces it, and the built-in one does not run`;
     return [{ text, fix: "Choose another id to run both, or set replaces: true" }];
   }
-  const [near] = nearest(id, Object.keys(runbookDescriptions), 1);
+  const [near] = nearest(id, Object.keys(runbookDescriptions).toSorted(), 1);
   const text = `replaces is set, but no built-in function has the id "${id}"`;
   return [{ text, fix: near ? `Set id to "${near}", or remove replaces` : "Remove replaces" }];
 }

@@ -118,7 +118,7 @@ describe("lists of runbooks", () => {
   });
 
   /** The conditional rules and the descriptions, whose ids the compiler checks. */
-  const allowed = ["functions/shared/rules/precedence.ts", "functions/shared/titles/descriptions.ts"];
+  const allowed = ["functions/shared/rules/precedence.ts", "functions/shared/rules/descriptions.ts"];
   const known = {
     // Names of commands, buttons, schedules and mistyped values that only look like ids.
     "adapters/triggers/mqtt/buttons.ts": ["wake sleep"],

@@ -35,6 +35,8 @@ test.for([
   ["BIOS update to 2.0.0, try 2: drain", "Drain (attempt 2)", undefined],
   ["check load first: remove its Job", "Run the check load before the change (delete the Job)", true],
   ["switch pdu $1 outlet 1 off", "Turn off outlet 1 of $1", undefined],
+  ["Flush the cache", "Flush the cache", undefined],
+  ["make safe: Flush the cache", "Flush the cache (after an interruption)", undefined],
   ["make safe: an unknown step", undefined, undefined],
   ["constructor", undefined, undefined],
 ] as const)("%s is shown as %s", ([name, title, bookkeeping]) => {
