@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { cp, lstat, realpath, rm, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
-import { functionFiles } from "../wire/function-files.ts";
-import { readSources } from "../wire/function-sources.ts";
+import { functionFiles } from "../isolation/function-files.ts";
+import { readSources } from "../isolation/function-sources.ts";
 import { linkPackage } from "./init/link.ts";
 
 export const isInside = (folder: string, path: string): boolean => path.startsWith(folder + sep);

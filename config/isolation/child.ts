@@ -5,8 +5,8 @@ import { inspect } from "node:util";
 import { jsonText } from "#events";
 // Loaded now, so that its time does not count against the first file that imports `lightsout`.
 import "#functions/mod.ts";
-import { limitHeap } from "../serve/heap.ts";
-import { runningBuild } from "../wire/version.ts";
+import { limitHeap } from "../heap.ts";
+import { runningBuild } from "../version.ts";
 import { createBridge, type Message, type Result } from "./bridge.ts";
 import { createChildApi } from "./child/api.ts";
 import { createOwners } from "./child/owners.ts";

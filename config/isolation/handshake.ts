@@ -1,7 +1,7 @@
 // Why a child cannot be used at all, whatever the site's files contain, and the problem that tells operators.
 import { hostname } from "node:os";
 import { LightsoutError, type LocalProblem, lightsout, type RuntimeContext } from "#events";
-import { installedBuild, runningBuild } from "../wire/version.ts";
+import { installedBuild, runningBuild } from "../version.ts";
 
 /** The code of the error for a child of another build. */
 export const restartDue = "LO_RESTART_DUE";

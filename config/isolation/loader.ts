@@ -1,7 +1,7 @@
 // When the site's functions are reloaded, and what a file that cannot be loaded means for a start, a reload and a check.
 import { createMemoryStore, type FunctionSpec, systemClock } from "#events";
-import { folderVersion, functionFiles } from "../wire/function-files.ts";
-import { digestOf } from "../wire/function-sources.ts";
+import { folderVersion, functionFiles } from "./function-files.ts";
+import { digestOf } from "./function-sources.ts";
 import { openSiteCode, type SiteCode, type SiteCodeConfig } from "./site-code.ts";
 import type { SiteCodeSurroundings } from "./surroundings.ts";
 

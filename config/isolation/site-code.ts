@@ -13,15 +13,16 @@ import {
   systemClock,
   withinOr,
 } from "#events";
+import { builtinFunctions } from "#functions/builtin.ts";
 import type { Config } from "../schema/schema.ts";
-import { functionFiles } from "../wire/function-files.ts";
-import { digestOf, readSources } from "../wire/function-sources.ts";
-import { builtinFunctions, withOwnFunctions } from "../wire/functions.ts";
-import { runningBuild } from "../wire/version.ts";
+import { runningBuild } from "../version.ts";
 import { type FileFacts, openFaults } from "./faults.ts";
+import { functionFiles } from "./function-files.ts";
+import { digestOf, readSources } from "./function-sources.ts";
 import { createGroup, type Group } from "./group.ts";
 import { notStartedError } from "./handshake.ts";
 import type { FunctionDescription, Limits } from "./protocol.ts";
+import { withOwnFunctions } from "./replacements.ts";
 import { type CodeAccess, createEventStandIns, functionStandIn } from "./stand-ins.ts";
 import type { SiteCodeSurroundings } from "./surroundings.ts";
 

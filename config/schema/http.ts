@@ -91,6 +91,10 @@ const tls = z
     return { kind: "self-signed", file: selfSigned ?? "", asked: true };
   });
 
+/** Whether the API uses TLS when it listens on `host`. */
+export const hasTls = (tls: ApiTls, host: string): tls is Exclude<ApiTls, { kind: "off" }> =>
+  tls.kind === "files" || (tls.kind === "self-signed" && (tls.asked || !isLoopback(host)));
+
 const defaultTls: ApiTls = { kind: "self-signed", file: "", asked: false };
 
 /** `http`: where the API listens, and who may use it. Listening beyond loopback requires tokens. */

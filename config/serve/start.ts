@@ -11,11 +11,11 @@ import {
   systemClock,
 } from "#events";
 import { storeWarnings } from "../commands/service/other-store.ts";
+import { judgeMissing, lastInventory, machinesMissing, namesIn } from "../last-inventory.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { lockoutWarnings } from "../lockout.ts";
 import { placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
-import { judgeMissing, lastInventory, machinesMissing, namesIn } from "./last-inventory.ts";
 import type { Start } from "./live-reload.ts";
 
 /**

@@ -16,8 +16,8 @@ import {
   systemClock,
 } from "#events";
 import { restartDue } from "../isolation/handshake.ts";
+import { machinesMissing } from "../last-inventory.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
-import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
 import { createReloadQueue, type ReloadQueue } from "./reload-queue.ts";
 import { warningsOf } from "./start.ts";

@@ -6,9 +6,9 @@ import type { FileKind } from "#adapters/files/kinds.ts";
 import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
-import { hostOf, isLoopback } from "#adapters/url-host.ts";
+import { hostOf } from "#adapters/url-host.ts";
 import { type Clock, type Controller, dayMs, explain, LightsoutError, type RuntimeLog } from "#events";
-import type { ApiTls } from "../schema/http.ts";
+import { type ApiTls, hasTls } from "../schema/http.ts";
 
 export interface ApiCertificate {
   readonly pair: KeyPair;
@@ -58,10 +58,6 @@ export async function readCertificate(tls: Exclude<ApiTls, { kind: "off" }>): Pr
     return undefined;
   }
 }
-
-/** Whether the API uses TLS when it listens on `host`. */
-export const hasTls = (tls: ApiTls, host: string): tls is Exclude<ApiTls, { kind: "off" }> =>
-  tls.kind === "files" || (tls.kind === "self-signed" && (tls.asked || !isLoopback(host)));
 
 async function readFiles(tls: Extract<ApiTls, { kind: "files" }>): Promise<KeyPair> {
   const pair = { cert: (await readPem(tls.cert)) ?? "", key: (await readPem(tls.key)) ?? "" };

@@ -2,8 +2,9 @@ import { type EventDefinition, type FunctionSpec, LightsoutError, shadowsBuiltin
 import { builtinFunctions } from "#functions/builtin.ts";
 import { type FunctionWithTraits, inheritedTraits, operationsOf } from "#functions/shared/rules/traits.ts";
 import { builtinTitles } from "#functions/shared/titles/mod.ts";
+import { createFunctionLoader, functionFiles } from "../isolation/function-files.ts";
+import { withOwnFunctions } from "../isolation/replacements.ts";
 import type { Config } from "../schema/schema.ts";
-import { createFunctionLoader, functionFiles } from "./function-files.ts";
 
 export { builtinFunctions };
 
@@ -12,12 +13,6 @@ export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunction
 
 /** These include runbooks whose id a site's function has taken, because the audit log may still have their runs. */
 export const builtinOperations = operationsOf(builtinFunctions);
-
-/** The built-in functions and the site's. A site's function replaces the built-in function with the same id. */
-export const withOwnFunctions = (own: readonly FunctionSpec[]): readonly FunctionSpec[] => [
-  ...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)),
-  ...own,
-];
 
 /** Loads the functions of a folder into this process, which a server must not do. Throws `LO_FUNCTION` with the name of the file. */
 export async function loadFunctions(folder: string | undefined): Promise<readonly FunctionSpec[]> {

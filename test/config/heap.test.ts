@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 const program = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";
-  import { limitHeap } from "${new URL("../../config/serve/heap.ts", import.meta.url)}";
+  import { limitHeap } from "${new URL("../../config/heap.ts", import.meta.url)}";
   limitHeap();
   const kept = [];
   let most = 0;

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { judgeMissing, keepInventory } from "#config/serve/last-inventory.ts";
+import { judgeMissing, keepInventory } from "#config/last-inventory.ts";
 import { startServing } from "#config/serve/live-reload.ts";
 import { loadForStart } from "#config/serve/start.ts";
 import { noteVersions, watchConfig } from "#config/serve/watch-config.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hidden } from "#adapters/machineconfig/arguments.ts";
-import { createScrubber } from "#config/commands/support/scrubber.ts";
+import { createScrubber } from "#config/scrubber.ts";
 
 function scrubbed(secret: string, text: string): string {
   const scrubber = createScrubber();

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { transcribedKinds } from "#adapters/power/transcript.ts";
 import { Secret } from "#adapters/values.ts";
-import { anonymise } from "#config/commands/hardware-test/anonymise/anonymise.ts";
-import { anonymousFru, textsInFru } from "#config/commands/hardware-test/anonymise/fru.ts";
-import { createStandIns } from "#config/commands/hardware-test/anonymise/private-values.ts";
-import type { TestedBmc } from "#config/commands/hardware-test/connect.ts";
+import { anonymise } from "#config/transcripts/anonymise/anonymise.ts";
+import { anonymousFru, textsInFru } from "#config/transcripts/anonymise/fru.ts";
+import { createStandIns } from "#config/transcripts/anonymise/private-values.ts";
+import type { TestedBmc } from "#config/transcripts/recorder.ts";
 import { systemClock, uuidByteOrders } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { fields, text } from "#adapters/power/fields.ts";
 import { checkTitles, type Transcript, type TranscriptStep } from "#adapters/power/transcript.ts";
-import { type HardwareFinding, runCheck } from "#config/commands/hardware-test/checks.ts";
+import { type HardwareFinding, runCheck } from "#config/transcripts/checks.ts";
 import { sameUuid } from "#events";
 import { replayedDevices } from "./devices.ts";
 import { createTimeline } from "./timeline.ts";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runCheck } from "#config/commands/hardware-test/checks.ts";
+import { runCheck } from "#config/transcripts/checks.ts";
 import { replayedDevices } from "./devices.ts";
 import { folder, readTranscript, transcriptFiles } from "./folder.ts";
 import { replay } from "./replay.ts";

@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { keepInventory, lastInventory } from "#config/last-inventory.ts";
 import { Secret } from "#config/schema/secret.ts";
-import { keepInventory, lastInventory } from "#config/serve/last-inventory.ts";
 import { openStore } from "#config/wire/stores.ts";
 import { createSigner, systemClock } from "#events";
 import { startNatsServer } from "./nats-server.ts";

@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "vitest";
-import { stringsIn } from "#config/commands/support/scrubber.ts";
+import { stringsIn } from "#config/scrubber.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { replay } from "#test/hardware/replay.ts";

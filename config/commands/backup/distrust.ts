@@ -14,7 +14,7 @@ import {
   frozenByLightsout,
   noteRestored,
 } from "#events";
-import type { Contents } from "./format.ts";
+import type { Contents } from "../../backup/format.ts";
 
 /**
  * Makes a filled store safe to serve from, although machines may have changed since its backup. Approvals need nothing here: each belongs

@@ -1,10 +1,10 @@
 import { hostname } from "node:os";
 import { ownerOf } from "#adapters/embedded/lock.ts";
 import { LightsoutError, listed } from "#events";
+import type { Header } from "../../backup/format.ts";
 import type { Config } from "../../schema/schema.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { findRunning, listenOf, servesSite } from "../doctor/server.ts";
-import type { Header } from "./format.ts";
 
 /**
  * Throws `LO_STORE_SERVING` if the Lightsout of a backup still runs, or may. Two of them with two stores know nothing of each other's

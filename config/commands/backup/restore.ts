@@ -16,12 +16,12 @@ import {
   signedEvent,
   systemClock,
 } from "#events";
+import { checkBackup, decodeBackup, type Item } from "../../backup/format.ts";
+import { signedInventory } from "../../last-inventory.ts";
 import type { Environment } from "../../schema/secret.ts";
-import { signedInventory } from "../../serve/last-inventory.ts";
 import { openFiller } from "../../wire/stores.ts";
 import { storeWarnings } from "../service/other-store.ts";
 import { distrust } from "./distrust.ts";
-import { checkBackup, decodeBackup, type Item } from "./format.ts";
 import { loadForStore } from "./load.ts";
 import { checkOldSite } from "./old-site.ts";
 

@@ -1,6 +1,6 @@
 import type { FunctionSpec } from "#events";
 import { countUnclearResults, guessedOldResult } from "#functions/shared/define/compat/old-result.ts";
-import { readSources } from "../../wire/function-sources.ts";
+import { readSources } from "../../isolation/function-sources.ts";
 import { type DoctorFinding, ok, warning } from "./check.ts";
 
 const name = "API version";

@@ -2,8 +2,8 @@ import { Failure } from "#adapters/cli/mod.ts";
 import type { BmcTestOptions } from "#adapters/cli/test-bmc-hooks.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import { serialsIn } from "#events";
+import { describeProduct } from "../../transcripts/checks.ts";
 import { agrees, noTerminal } from "../init/questions.ts";
-import { describeProduct } from "./checks.ts";
 
 const warnings = {
   off: ["The machine will be powered on, and lose power a few seconds later, while its firmware starts."],

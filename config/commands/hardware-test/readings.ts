@@ -1,5 +1,5 @@
 import { explain } from "#events";
-import type { Subject } from "./checks.ts";
+import type { Subject } from "../../transcripts/checks.ts";
 
 /** Many BMCs are busy for a while after a change of power. */
 const patienceMs = 60_000;

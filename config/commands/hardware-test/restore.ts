@@ -1,6 +1,6 @@
 import type { BootOverride } from "#adapters/power/port.ts";
 import { explain } from "#events";
-import { describeOverride, runCheck, type Subject, send } from "./checks.ts";
+import { describeOverride, runCheck, type Subject, send } from "../../transcripts/checks.ts";
 import { readFlash, readPatiently } from "./readings.ts";
 
 /** Whether `restoreOverride` can set this override again. */

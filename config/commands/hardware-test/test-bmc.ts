@@ -8,12 +8,12 @@ import { noPins } from "#adapters/power/tls.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
 import { type Clock, explain, milliseconds, systemClock } from "#events";
 import type { Environment } from "../../schema/secret.ts";
-import { anonymise } from "./anonymise/anonymise.ts";
-import { type HardwareFinding, identifiersOf, notTried, readChecks, type Subject } from "./checks.ts";
+import { anonymise } from "../../transcripts/anonymise/anonymise.ts";
+import { type HardwareFinding, identifiersOf, notTried, readChecks, type Subject } from "../../transcripts/checks.ts";
+import { createRecorder } from "../../transcripts/recorder.ts";
 import { findBmc } from "./connect.ts";
 import { requireConsent } from "./consent.ts";
 import { readFlash } from "./readings.ts";
-import { createRecorder } from "./recorder.ts";
 import { type Found, testWrites, writeChecks } from "./writes.ts";
 
 /** What the test takes from its process. */

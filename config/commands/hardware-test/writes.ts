@@ -1,7 +1,7 @@
 import type { BootOverride, Capability } from "#adapters/power/port.ts";
 import type { CheckName } from "#adapters/power/transcript.ts";
 import { humanDuration } from "#events";
-import { describeOverride, type HardwareFinding, type Subject, shutdownMs } from "./checks.ts";
+import { describeOverride, type HardwareFinding, type Subject, shutdownMs } from "../../transcripts/checks.ts";
 import { readFlash } from "./readings.ts";
 import { isRestorable, restoreOverride, restorePower } from "./restore.ts";
 

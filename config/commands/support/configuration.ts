@@ -12,8 +12,8 @@ import { namedFiles } from "../../schema/paths.ts";
 import type { FileProblem } from "../../schema/problem.ts";
 import type { Config } from "../../schema/schema.ts";
 import { absolute, type Environment, readReference, referredFile, Secret } from "../../schema/secret.ts";
+import { type Scrubber, stringsIn } from "../../scrubber.ts";
 import { maskConfig } from "./mask-config.ts";
-import { type Scrubber, stringsIn } from "./scrubber.ts";
 
 export interface ConfigurationPart {
   /** Absent if the file is invalid. */

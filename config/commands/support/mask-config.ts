@@ -3,7 +3,7 @@ import { secret } from "#adapters/values.ts";
 import type { Raw } from "../../schema/document.ts";
 import { jsonSchema } from "../../schema/json.ts";
 import { isReference } from "../../schema/secret.ts";
-import type { Scrubber } from "./scrubber.ts";
+import type { Scrubber } from "../../scrubber.ts";
 
 type Schema = ReturnType<typeof jsonSchema>;
 

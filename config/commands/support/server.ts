@@ -3,7 +3,7 @@ import { maxSupportMachines, type SupportOptions } from "#adapters/cli/support-h
 import { hidden } from "#adapters/machineconfig/arguments.ts";
 import type { InventoryEntry, SiteStatus } from "#adapters/operator/port.ts";
 import { builtinEvents, isObject, type RunSummary } from "#events";
-import { type Scrubber, stringsIn } from "./scrubber.ts";
+import { type Scrubber, stringsIn } from "../../scrubber.ts";
 
 /** Collects one part of the bundle. If that fails, it records why and returns `undefined`. */
 export type Attempt = <Part>(what: string, collect: () => Part | Promise<Part>) => Promise<Part | undefined>;

@@ -5,8 +5,8 @@ import { text } from "node:stream/consumers";
 import type { CliHooks } from "#adapters/cli/mod.ts";
 import { maxSupportMachines, type SupportOptions, type SupportResult } from "#adapters/cli/support-hooks.ts";
 import { explain, harmlessJson, isObject, LightsoutError, messageOf } from "#events";
+import { createScrubber, type Scrubber } from "../../scrubber.ts";
 import { readConfiguration } from "./configuration.ts";
-import { createScrubber, type Scrubber } from "./scrubber.ts";
 import { type Attempt, readServer } from "./server.ts";
 
 const maxItems = 200;

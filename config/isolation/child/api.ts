@@ -5,7 +5,7 @@ import { definedEvents } from "#events/catalogue/define-event.ts";
 import { shadowsBuiltin } from "#events/catalogue/shadowing.ts";
 import { guessedOldResult } from "#functions/shared/define/compat/old-result.ts";
 import { titleTableOf } from "#functions/shared/define/define.ts";
-import { createFunctionLoader } from "../../wire/function-files.ts";
+import { createFunctionLoader } from "../function-files.ts";
 import type { Callback, ChildApi, FunctionDescription } from "../protocol.ts";
 import type { Owner, Owners } from "./owners.ts";
 import { minOpenCalls, runEntry } from "./run.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { menuItems } from "#adapters/chat/port.ts";
-import { triggerMistake } from "#config/wire/function-triggers.ts";
+import { triggerMistake } from "#config/isolation/function-triggers.ts";
 import { commandText, confirmOffCommand } from "#events";
 import { defineCommand, defineFunction } from "#functions/mod.ts";
 import { startPods } from "#test/ordinary/pods.ts";

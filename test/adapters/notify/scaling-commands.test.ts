@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { triggerMistake } from "#config/wire/function-triggers.ts";
+import { triggerMistake } from "#config/isolation/function-triggers.ts";
 import { defineCommand, defineFunction } from "#functions/mod.ts";
 import { hardwareOf } from "#functions/shared/fleet/drills.ts";
 import { configOf } from "#test/simulate/process.ts";

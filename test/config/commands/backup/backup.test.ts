@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createToken } from "#adapters/http/token.ts";
-import { checkBackup, decodeBackup, encodeBackup } from "#config/commands/backup/format.ts";
+import { checkBackup, decodeBackup, encodeBackup } from "#config/backup/format.ts";
 import { eventually } from "#test/eventually.ts";
 import { kill } from "#test/peers/child.ts";
 import { freePort } from "#test/peers/free-port.ts";

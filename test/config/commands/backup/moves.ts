@@ -3,8 +3,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createArms } from "#adapters/netboot/arms.ts";
-import { dumpStore } from "#config/commands/backup/dump.ts";
-import { keepInventory, lastInventory } from "#config/serve/last-inventory.ts";
+import { dumpStore } from "#config/backup/dump.ts";
+import { keepInventory, lastInventory } from "#config/last-inventory.ts";
 import { openFiller } from "#config/wire/stores.ts";
 import {
   allStreams,

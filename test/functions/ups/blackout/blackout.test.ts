@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { menuItems } from "#adapters/chat/port.ts";
 import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { exposition } from "#adapters/http/metrics.ts";
-import { triggerMistake } from "#config/wire/function-triggers.ts";
+import { triggerMistake } from "#config/isolation/function-triggers.ts";
 import { type Site, startSite } from "../../operator/readiness/site.ts";
 import { startRig } from "../../rig.ts";
 import { operatorOf } from "../../scaling/operator.ts";

@@ -5,11 +5,10 @@ import { drivers, portOf } from "#adapters/power/drivers.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { isTranscribed, type Tap } from "#adapters/power/transcript.ts";
 import { hourMs, LightsoutError, UnsupportedError, withinOr } from "#events";
-import type { MachineConfig } from "../../schema/schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { readChecks } from "./checks.ts";
-import type { TestedBmc } from "./connect.ts";
 import { createStepWatcher, type Device } from "./drill-steps.ts";
-import { createRecorder, type Recorder } from "./recorder.ts";
+import { createRecorder, type Recorder, type TestedBmc } from "./recorder.ts";
 
 /** Records the BMCs of machines while they are drilled. It only listens, so a drill sends the same requests with and without it. */
 export interface DrillTranscripts extends TranscriptApi {

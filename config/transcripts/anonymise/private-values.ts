@@ -2,7 +2,7 @@ import { createHmac, randomBytes, randomUUID } from "node:crypto";
 import { partsOf } from "#adapters/power/redfish/scrub.ts";
 import { anyOf, generic } from "#adapters/power/redfish/scrub-text.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid, uuidByteOrders } from "#events";
-import { spellingsOf } from "../../support/scrubber.ts";
+import { spellingsOf } from "../../scrubber.ts";
 import { isCommonWord } from "./words.ts";
 
 /** What must not appear in a transcript. `names` are those of hosts and people, and addresses. */

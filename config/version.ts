@@ -8,7 +8,7 @@ interface Manifest {
 }
 
 const readManifest = (): Manifest =>
-  JSON.parse(readTextSync(fileURLToPath(new URL("../../package.json", import.meta.url)), "code")) as Manifest;
+  JSON.parse(readTextSync(fileURLToPath(new URL("../package.json", import.meta.url)), "code")) as Manifest;
 const buildOf = ({ digest, version }: Manifest): string => (digest === undefined ? version : `${version}+${digest}`);
 const atStart = readManifest();
 

@@ -1,7 +1,11 @@
+import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { Power, PowerStatus } from "#adapters/power/port.ts";
-import type { CheckName, Traffic, TrafficListener, Transcript, TranscriptStep } from "#adapters/power/transcript.ts";
+import type { CheckName, Traffic, TrafficListener, TranscribedKind, Transcript, TranscriptStep } from "#adapters/power/transcript.ts";
 import { type Clock, present } from "#events";
 import { type HardwareFinding, readChecks, runCheck, type Subject } from "./checks.ts";
+
+/** A BMC whose driver can write a transcript. */
+export type TestedBmc = Extract<AnyBmc, { readonly kind: TranscribedKind }> & { readonly port: number };
 
 /** What was recorded, with all private values. It never leaves the process. */
 export interface Recorded extends Pick<Transcript, "steps" | "power" | "traffic"> {

@@ -13,7 +13,7 @@ import {
   type Stream,
   unsignedEvent,
 } from "#events";
-import { unsignedInventory } from "../../serve/last-inventory.ts";
+import { unsignedInventory } from "../last-inventory.ts";
 import { encodeBackup, type Header, type Item } from "./format.ts";
 
 /** Leases belong to processes, and logins must not outlive a revocation that the backup has missed. */

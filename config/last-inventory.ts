@@ -14,8 +14,8 @@ import {
   type Signer,
 } from "#events";
 import { createRecords } from "#events/store/records.ts";
-import type { InventoryFile, WrittenInventory } from "../inventory-file.ts";
-import { isRawMap } from "../schema/document.ts";
+import type { InventoryFile, WrittenInventory } from "./inventory-file.ts";
+import { isRawMap } from "./schema/document.ts";
 
 /** Error code for a file that lacks many of the machines in use, until a person accepts it. */
 export const machinesMissing = "LO_MACHINES_MISSING";
