@@ -1,3 +1,5 @@
+// Everything that these files export is taken for a built-in event.
+
 export * from "./approval.ts";
 export * from "./baseline.ts";
 export * from "./cluster.ts";

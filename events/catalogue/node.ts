@@ -1,7 +1,7 @@
 import { z } from "zod";
+import { awakeFor } from "./awake-for.ts";
 import { defineEvent } from "./define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
-import { awakeFor } from "./scale.ts";
 
 /**
  * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as unresponsive. The recovery

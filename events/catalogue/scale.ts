@@ -1,16 +1,7 @@
 import { z } from "zod";
-import { type Duration, durationPattern, isDuration, milliseconds } from "../util/duration.ts";
+import { awakeFor } from "./awake-for.ts";
 import { defineEvent } from "./define-event.ts";
 import { machine, reason } from "./fields.ts";
-
-/** How long a machine stays awake after a wake. */
-export const awakeFor = z
-  .string()
-  .regex(durationPattern, "use a duration such as 30m or 2h")
-  .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<
-  Duration,
-  Duration
->;
 
 /** Set if Lightsout has decided this itself. The run then checks that the reason still holds. */
 const planned = z.literal(true).optional();
