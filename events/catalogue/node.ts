@@ -1,7 +1,6 @@
 import { z } from "zod";
-import { awakeFor } from "./awake-for.ts";
 import { defineEvent } from "./define-event.ts";
-import { machine, machineOrder, reason } from "./fields.ts";
+import { awakeFor, machine, machineOrder, reason } from "./fields.ts";
 
 /**
  * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as unresponsive. The recovery

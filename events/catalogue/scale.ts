@@ -1,7 +1,6 @@
 import { z } from "zod";
-import { awakeFor } from "./awake-for.ts";
 import { defineEvent } from "./define-event.ts";
-import { machine, reason } from "./fields.ts";
+import { awakeFor, machine, reason } from "./fields.ts";
 
 /** Set if Lightsout has decided this itself. The run then checks that the reason still holds. */
 const planned = z.literal(true).optional();

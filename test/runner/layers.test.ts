@@ -2,14 +2,16 @@ import { expect, test } from "vitest";
 import { files, read } from "#test/docs/pages.ts";
 import { findLayerErrors, layers } from "./layers.ts";
 
-const sources = files("{events,functions}/**/*.ts");
+const core = files("{events,functions}/**/*.ts");
+// config/public/ is a package of its own, in which the aliases do not resolve.
+const sources = [...core, ...files("config/**/*.ts").filter((file) => !file.startsWith("config/public/"))];
 
-test("every file in events/ and functions/ follows the layers", () => {
+test("every file in events/, functions/ and config/ follows the layers", () => {
   expect(sources.flatMap((file) => findLayerErrors(file, read(file)))).toEqual([]);
 });
 
 test("events/ and functions/ use timeoutOn or withTimeout, because AbortSignal.timeout ignores fake time", () => {
-  expect(sources.filter((file) => read(file).includes("AbortSignal.timeout"))).toEqual(["events/util/clock.ts"]);
+  expect(core.filter((file) => read(file).includes("AbortSignal.timeout"))).toEqual(["events/util/clock.ts"]);
 });
 
 test("every layer has files", () => {
@@ -26,7 +28,7 @@ test.each(["events", "functions"])("the listing of %s/ fits on one screen", (fol
 });
 
 test("no file suppresses Biome's rules for imports", () => {
-  const all = [...sources, ...files("{adapters,config}/**/*.ts")];
+  const all = [...core, ...files("{adapters,config}/**/*.ts")];
   expect(all.filter((file) => /biome-ignore.*(noRestrictedImports|noImportCycles)/.test(read(file)))).toEqual([]);
 });
 
@@ -46,6 +48,10 @@ test.each([
   ["functions/guards/quiet.ts", "#events/testing/mod.ts", "only testing/"],
   ["functions/guards/quiet.ts", "../power/power-on.ts", "only runbooks and steps"],
   ["functions/drift/rules/differences.ts", "../../shared/probes/lost.ts", "imports only rules"],
+  ["config/schema/paths.ts", "../wire/api-certificate.ts", "config/wire/ is a later layer"],
+  ["config/load.ts", "./commands/copy.ts", "config/commands/ is a later layer"],
+  ["config/wire/compose.ts", "../main.ts", "config/main.ts is a later layer"],
+  ["config/wire/compose.ts", "#config/commands/copy.ts", "relative path"],
   ["functions/operator/why.ts", "../guards/quiet.ts", "functions/guards/ is a later layer"],
 ])("%s must not import %s in any form", (file, specifier, why) => {
   for (const form of ['import type {\n  A,\n} from "…";', 'export * from "…";', 'import "…";', 'await import(\n  "…"\n);']) {
