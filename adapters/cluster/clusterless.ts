@@ -20,6 +20,7 @@ export const clusterless: Cluster = {
   previewDrain: noCluster,
   pods: async () => [],
   pets: async () => new Map(),
+  podsByMachine: async () => new Map(),
   podsWithOwners: async () => [],
   missingForOwners: async () => [],
   evict: noCluster,

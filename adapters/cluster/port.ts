@@ -1,6 +1,11 @@
-import type { Claim, GpuSign, Incident, LedgerEntry, Permit } from "#events";
+import type { Claim, GpuSign, LedgerEntry, Permit } from "#events";
 import type { ClusterChecks } from "../checks/port.ts";
 import type { Load } from "../scheduling/port.ts";
+import type { DrainReport, DrainRequest, PodPreview } from "./drain.ts";
+import type { OwnedPod, PlacedPod, PodIdentity, PodView } from "./pods.ts";
+
+export * from "./drain.ts";
+export * from "./pods.ts";
 
 /**
  * The cluster that the machines belong to. Machines are named as in the inventory; the adapter maps them to Node names. Failures are
@@ -34,6 +39,8 @@ export interface Cluster {
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
   /** The pet pods of every machine that has any. It lists all pods of the cluster, so call it rarely. */
   pets(signal?: AbortSignal): Promise<ReadonlyMap<string, readonly PodView[]>>;
+  /** The pods of every machine that a drain would evict or ask about. It lists all pods, Nodes and volumes, so call it rarely. */
+  podsByMachine(signal?: AbortSignal): Promise<ReadonlyMap<string, readonly PlacedPod[]>>;
   /** Like `pods`, with what controls each pod. It reads no persistent volumes, so `irreplaceable` is not set for a local one. */
   podsWithOwners(machine: string, signal?: AbortSignal): Promise<OwnedPod[]>;
   /** The permissions that `podsWithOwners` lacks, such as `get replicasets.apps`. */
@@ -325,122 +332,6 @@ export interface GpuReport extends Pick<GpuSign, "kind" | "code" | "asks" | "tex
   readonly written?: string;
 }
 
-export interface PodView {
-  readonly name: string;
-  readonly namespace: string;
-  readonly owner?: string;
-  readonly daemonSet: boolean;
-  readonly mirror: boolean;
-  /** Only for the pod of a DaemonSet: whether it is Ready, and when its newest running container started, by its kubelet's clock. */
-  readonly ready?: true;
-  readonly started?: string;
-  /** Only for the pod of a DaemonSet that is not Ready: its kubelet last reported ready containers, as on a Node that has gone silent. */
-  readonly wasReady?: true;
-  /** Only for the pod of a DaemonSet: it uses a PersistentVolumeClaim. */
-  readonly hasClaims?: true;
-  readonly phase: string;
-  /** It is marked for deletion. Its phase may be Succeeded or Failed already, but a StatefulSet replaces it only when it is gone. */
-  readonly deleting?: true;
-  /** When its kubelet accepted it, or else when it was created; ISO 8601. */
-  readonly since?: string;
-  /** Its priority is below -10, so it keeps no machine awake. */
-  readonly expendable?: true;
-  /** Why the pod cannot be replaced elsewhere: no controller, data on this machine, or labelled/annotated `lightsout.dev/pet=true`. */
-  readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
-  /** It is annotated `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"` and is not being deleted, so a drain keeps it. */
-  readonly notSafeToEvict?: true;
-  /** It only serves its own machine, as Longhorn's instance manager does. It keeps no machine awake, but a drain evicts it. */
-  readonly ofMachine?: true;
-  /** It has a hostPath that is not marked as safe to lose. An eviction deletes nothing there, but a wipe does. */
-  readonly hostPath?: true;
-  /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */
-  readonly risk?: "gpu" | "privileged" | "pinned";
-  /** A container that uses a GPU has failed, and has not been ready since. */
-  readonly gpuCrashed?: true;
-  readonly toleratesOutOfService: boolean;
-}
-
-/** One pod, and no later one with the same name. */
-export type PodIdentity = { readonly namespace: string; readonly name: string; readonly uid: string };
-
-/** A pod with the facts that show whether two instances of it may run at once. */
-export interface OwnedPod extends PodView, PodIdentity {
-  /** It has a volume claim, a host path, or any other volume that is neither scratch space nor filled from the API or an image. */
-  readonly hasStorage: boolean;
-  /** `replicas`: a ReplicaSet of its own, or of a Deployment with rolling updates. `recreate`: a Deployment with that strategy. */
-  readonly controller: "replicas" | "recreate" | "unreadable" | "other";
-  /** A setting that forbids an early replacement: a toleration above five minutes, a fixed IP or MAC address, or `maxSurge: 0`. */
-  readonly staysFor?: "toleration" | "fixed-address" | "no-surge";
-  /** Its replacement could run only on the same Node, which it names. */
-  readonly hasOneNode?: true;
-  /** All its claims are generic ephemeral volumes, which a replacement does not inherit. */
-  readonly getsNewVolumes?: true;
-  /** It has storage, but none that a replacement waits for: only host paths, inline NFS or CSI volumes, and generic ephemeral volumes. */
-  readonly holdsNoVolume?: true;
-  /** How its Job treats the loss of this machine. Absent if it has no Job, or the Job cannot be read. */
-  readonly job?: {
-    /** The pod is not replaced while it terminates. */
-    readonly waitsForEnd: boolean;
-    /** Absent if the Job's owner decides. */
-    readonly retries?: boolean;
-  };
-}
-
-/** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */
-export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && (phase === "Succeeded" || phase === "Failed");
-
-const keptFor = {
-  unmanaged: "irreplaceable: no controller would start it again",
-  "local-volume": "irreplaceable: it has a volume on this machine",
-  pet: "irreplaceable: marked lightsout.dev/pet=true",
-} as const;
-
-/** Why no drain evicts this pod, if none does. */
-export function whyKept({ irreplaceable, notSafeToEvict }: PodView): string | undefined {
-  if (irreplaceable) return keptFor[irreplaceable];
-  return notSafeToEvict ? "marked cluster-autoscaler.kubernetes.io/safe-to-evict=false" : undefined;
-}
-
-/** How long a drain may take, and the callback for its progress. */
-export interface DrainRequest {
-  readonly deadlineMs: number;
-  /** How long to wait afterwards for the volumes of the evicted pods to detach. The drain succeeds even if they do not. */
-  readonly detachMs?: number;
-  /** Evicts only the pods that are `ofMachine`, and reports no others. */
-  readonly onlyOfMachine?: boolean;
-  /** Called again and again while pods hold the drain up, with their names and the reasons. */
-  readonly onBlocked?: (reason: string) => Promise<void>;
-}
-
-export interface DrainReport {
-  readonly evicted: readonly string[];
-  /** `namespace/name` and why the pod is still there: the PodDisruptionBudget's name, the deadline, an API refusal. */
-  readonly left: readonly { readonly pod: string; readonly why: string }[];
-  readonly irreplaceable: readonly string[];
-  /** Those of `left` that a PodDisruptionBudget keeps. Absent if there are none. */
-  readonly budgets?: readonly BudgetRefusal[];
-  /** Those of `left` about whose eviction the API has not decided, because it was busy or away. Absent if there are none. */
-  readonly undecided?: readonly string[];
-}
-
-/** What a drain would do with a pod. */
-export interface PodPreview {
-  /** `namespace/name`. */
-  readonly pod: string;
-  /** `protected`: a PodDisruptionBudget refuses. `stays`: no drain evicts it, it is terminating, or the API refuses for another reason. */
-  readonly is: "evictable" | "protected" | "stays";
-}
-
-/** A PodDisruptionBudget's refusal to let a pod go. */
-export type BudgetRefusal = {
-  /** `namespace/name`. */
-  readonly pod: string;
-  /** `namespace/name`. Absent if the API does not name it, as for a pod that has several. */
-  readonly budget?: string;
-  /** Such as `the last healthy replica of the Longhorn volume pvc-1`. */
-  readonly protects: string;
-};
-
 /** The kubeconfig with which Lightsout and people reach the cluster. */
 export interface Kubeconfig {
   /** The configured file. Throws `LO_NOT_CONFIGURED` if there is none. */
@@ -498,35 +389,6 @@ export const countsGpus = (name: string): boolean =>
 export const isGpuResource = (name: string): boolean =>
   /^(nvidia\.com\/|amd\.com\/gpu|gpu\.intel\.com\/|deviceclass\.resource\.kubernetes\.io\/gpu\.)/.test(name);
 
-/** The workload of a pod, as `namespace/Kind/name`. A pod without an owner is its own workload, `namespace/name`. */
-export const workloadOf = ({ name, namespace, owner }: Pick<PodView, "name" | "namespace" | "owner">): string =>
-  `${namespace}/${owner ?? name}`;
-
-/** A workload's name without its generated suffix. Each release of a Deployment and each run of a CronJob gives its pods a new owner. */
-export const stableWorkload = (name: string): string =>
-  name.replace(/\/ReplicaSet\/(.+)-[b-df-hj-np-tv-xz24-9]{6,10}$/, "/Deployment/$1").replace(/\/Job\/(.+)-[2-4]\d{7}$/, "/CronJob/$1");
-
-/** The workloads on a machine when it was lost, without the pods that belong to the machine, and which of them could have taken the machine down. */
-export function workloadsOn(pods: readonly PodView[]): Required<Pick<Incident, "workloads" | "suspects">> {
-  const own = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine);
-  const names = (some: readonly PodView[]) => [...new Set(some.map(workloadOf))];
-  return { workloads: names(own), suspects: names(own.filter(({ risk }) => risk !== undefined)) };
-}
-
-/** A pod that arrived this shortly before its machine was lost may be the cause. */
-export const newcomerMs = 10 * 60_000;
-
-/**
- * The workloads with a pod that arrived shortly before the machine was lost. Nothing if the age of a pod is unknown.
- *
- * @param lostAt milliseconds since the epoch, best by the cluster's clock
- */
-export function newcomersOn(pods: readonly PodView[], lostAt: number): Pick<Incident, "newcomers"> {
-  const ageOf = ({ since = "" }: PodView) => lostAt - Date.parse(since);
-  if (pods.length === 0 || pods.some((pod) => Number.isNaN(ageOf(pod)))) return {};
-  return { newcomers: workloadsOn(pods.filter((pod) => ageOf(pod) < newcomerMs)).workloads };
-}
-
 /** The keys of taints that a Node has from its start until an agent on it, or a controller, is ready. */
 const startupKeys =
   /\/agent-not-ready$|^(node\.cloudprovider\.kubernetes\.io\/uninitialized|node\.cluster\.x-k8s\.io\/uninitialized|node\.kubernetes\.io\/(not-ready|network-unavailable)|karpenter\.sh\/unregistered|cni\.istio\.io\/not-ready)$|^((startup|ignore)-taint\.cluster-autoscaler\.kubernetes\.io|readiness\.k8s\.io)\//;
@@ -539,7 +401,3 @@ export interface ServiceView {
   readonly namespace: string;
   readonly addresses: readonly string[];
 }
-
-/** The pets among these pods, as sorted `namespace/name`. */
-export const petsAmong = (pods: readonly PodView[]): string[] =>
-  pods.flatMap(({ irreplaceable, name, namespace }) => (irreplaceable === "pet" ? `${namespace}/${name}` : [])).toSorted();

@@ -1,6 +1,7 @@
+import { podName } from "#adapters/cluster/port.ts";
 import { gpuPodsCrashed, listed } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
-import { fullName, readCrashedPods } from "./probes/crashed-pods.ts";
+import { readCrashedPods } from "./probes/crashed-pods.ts";
 
 /**
  * Evict the GPU pods that have crashed on a machine with a faulty or out-of-service GPU, if a drain would evict them without asking.
@@ -25,7 +26,7 @@ export default defineRunbook(
       const { crashed } = await readCrashedPods(machine, ports, signal);
       const names: string[] = [];
       for (const pod of crashed.filter(({ uid, whyStays }) => uids.includes(uid) && whyStays === undefined)) {
-        if (pod.isTerminating || (await ports.cluster.evict(machine, pod, signal)) === undefined) names.push(fullName(pod));
+        if (pod.isTerminating || (await ports.cluster.evict(machine, pod, signal)) === undefined) names.push(podName(pod));
       }
       return names;
     };

@@ -2,6 +2,7 @@ import {
   type Cluster,
   earlyEviction,
   gpuFaultValue,
+  holdsDrain,
   type NodeView,
   noGpuPods,
   type Owner,
@@ -17,6 +18,7 @@ import { fakeKubernetes, lineOf } from "./configs.ts";
 import { createFakeOwners } from "./evictions.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { type FakeMachine, isDetaching, isEvictedByTaint, staysAttached } from "./machine.ts";
+import { placedPod, podView } from "./pod-view.ts";
 import { createFakeReplicas, replicasOn } from "./replicas.ts";
 import { addressesOf, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
@@ -128,6 +130,11 @@ export function createFakeCluster(options: {
       of(machines[0]?.name ?? "", "read pods");
       const isPet = ({ irreplaceable }: Pick<PodView, "irreplaceable">): boolean => irreplaceable === "pet";
       return new Map(machines.filter(({ pods }) => pods.some(isPet)).map(({ name }) => [name, podsOn(name).filter(isPet)]));
+    },
+    async podsByMachine() {
+      of(machines[0]?.name ?? "", "read pods");
+      updateEvicted();
+      return new Map(machines.map(({ name, pods }) => [name, pods.map(placedPod).filter(holdsDrain)]));
     },
     podsAndReplicas: async (name) => ({ pods: podsOn(name), replicas: replicasOn(of(name, "read pods")) }),
     ...owners,
@@ -284,21 +291,3 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   const { leaseRenewed: _none, ...bare } = view;
   return { ...bare, systemUUID: "", bootID: "", osImage: "", kubeletVersion: "", gpus: { allocatable: 0, capacity: 0 }, addresses: [] };
 }
-
-const podView = (pod: FakePod): PodView => ({
-  name: pod.name,
-  namespace: pod.namespace ?? "default",
-  ...(pod.owner === undefined ? {} : { owner: pod.owner }),
-  daemonSet: pod.daemonSet ?? false,
-  mirror: pod.mirror ?? false,
-  phase: pod.terminating ? "Succeeded" : "Running",
-  ...(pod.since !== undefined && { since: pod.since }),
-  ...((pod.terminating || pod.evicted) && { deleting: true }),
-  ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
-  ...(pod.ofMachine && { ofMachine: true }),
-  ...(pod.hasClaims && { hasClaims: true }),
-  ...(pod.hostPath && { hostPath: true }),
-  ...(pod.risk === undefined ? {} : { risk: pod.risk }),
-  ...(pod.risk === "gpu" && pod.notReady && { gpuCrashed: true }),
-  toleratesOutOfService: pod.toleratesOutOfService ?? false,
-});

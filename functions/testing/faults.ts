@@ -211,6 +211,8 @@ export interface FakePod {
   readonly notReady?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
+  /** The pod is annotated `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`. */
+  readonly notSafeToEvict?: boolean;
   /** The pod only serves its own machine, as Longhorn's instance manager does. */
   readonly ofMachine?: boolean;
   readonly hostPath?: boolean;

@@ -3,6 +3,7 @@ import type { ObjectQuery } from "../../checks/port.ts";
 import type { Scheduling } from "../../scheduling/port.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { checkAccess } from "./access.ts";
+import { readPets, readPodsByMachine } from "./all-pods.ts";
 import { applyManifests } from "./apply.ts";
 import { createAttachments } from "./attachments.ts";
 import { evaluate, rightToRead } from "./checks/conditions.ts";
@@ -23,7 +24,7 @@ import { readObjects } from "./objects.ts";
 import { missingForOwners, readOwnedPods } from "./owners.ts";
 import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
-import { countReplicas, podView, readPets, readPods, readWorkloadSizes } from "./pods.ts";
+import { countReplicas, podView, readPods, readWorkloadSizes } from "./pods.ts";
 import { readDesiredReplicas, readPodsAndReplicas, readReplicas } from "./replicas.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
@@ -132,6 +133,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     previewDrain: (machine, signal) => previewDrain(access, machine, signal),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     pets: (signal) => readPets(access, machineOf, signal),
+    podsByMachine: (signal) => readPodsByMachine(access, machineOf, signal),
     podsWithOwners: (machine, signal) => readOwnedPods(access, machine, signal),
     missingForOwners: (signal) => missingForOwners(client, signal),
     evict: async (machine, pod, signal) => (await evict(access, machine, pod, signal))?.why,

@@ -2,7 +2,7 @@ import { type Clock, onDeviceFailure } from "#events";
 import type { Cluster } from "../port.ts";
 import { field, items, textAt } from "./json.ts";
 import { type NodeAccess, readNode } from "./nodes.ts";
-import { claimOf, claims, listPods, listVolumes, podRead } from "./pods.ts";
+import { claimOf, fullClaims, listPods, listVolumes, podRead } from "./pods.ts";
 import { isReady } from "./view.ts";
 
 interface DetachWait {
@@ -37,7 +37,7 @@ async function hasUnusedVolumes(access: NodeAccess, machine: string, { attachmen
   if (attached.length + inTree.length === 0) return false;
 
   const pods = (await listPods(access, machine, signal)).filter((pod) => !podRead(pod, new Set())?.finished);
-  const usedClaims = new Set(pods.flatMap((pod) => claims(pod).map((claim) => `${textAt(pod, "metadata", "namespace")}/${claim}`)));
+  const usedClaims = new Set(pods.flatMap(fullClaims));
   const used = usedClaims.size > 0 ? (await listVolumes(access, machine, signal)).filter((one) => usedClaims.has(claimOf(one))) : [];
   const usedNames = new Set(used.map((one) => textAt(one, "metadata", "name")));
   const sources = [...used.map((one) => field(one, "spec")), ...pods.flatMap((pod) => items(field(pod, "spec", "volumes")))];

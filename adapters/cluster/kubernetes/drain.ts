@@ -1,5 +1,5 @@
 import { BusyError, type Clock, DeviceError, listed } from "#events";
-import { type DrainReport, type DrainRequest, hasEnded, type PodIdentity, type PodPreview, whyKept, workloadOf } from "../port.ts";
+import { type DrainReport, type DrainRequest, hasEnded, type PodIdentity, type PodPreview, podName, whyKept, workloadOf } from "../port.ts";
 import { budgetIn, describeBudget, type Refusing } from "./budgets.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -29,9 +29,6 @@ const firstPauseMs = 250;
 const lastRoundMs = 15_000;
 const notAsked: Blocked = { why: "the drain timed out before evicting it", isUndecided: true };
 
-/** `namespace/name`. */
-export const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
-
 const holdsDrain = (pod: PodRead): boolean => !pod.daemonSet && !pod.mirror && !hasEnded(pod);
 
 /**
@@ -48,7 +45,7 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
   const blocks = new Map<string, Blocked>();
   const notBefore = new Map<string, number>();
   const blockOf = (pod: PodRead) => blocks.get(pod.uid) ?? notAsked;
-  const left = (pods: readonly PodRead[]) => pods.map((pod) => ({ pod: nameOf(pod), why: whyKept(pod) ?? blockOf(pod).why }));
+  const left = (pods: readonly PodRead[]) => pods.map((pod) => ({ pod: podName(pod), why: whyKept(pod) ?? blockOf(pod).why }));
 
   let pods = await readPods(access, machine, signal);
   const first = new Set(pods.map(({ uid }) => uid));
@@ -81,11 +78,11 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
       const still = new Set(going.map((pod) => pod.uid));
       const refused = [...tried, ...going].flatMap((pod) => (blockOf(pod).budget ? { pod, name: blockOf(pod).budget?.name } : []));
       const budgets = await Promise.all(refused.map((one) => describeBudget(access, machine, one, signal)));
-      const undecided = [...tried, ...going].filter((pod) => blockOf(pod).isUndecided).map(nameOf);
+      const undecided = [...tried, ...going].filter((pod) => blockOf(pod).isUndecided).map(podName);
       return {
-        evicted: [...asked.values()].filter(({ uid }) => !still.has(uid)).map(nameOf),
+        evicted: [...asked.values()].filter(({ uid }) => !still.has(uid)).map(podName),
         left: left([...kept, ...going]),
-        irreplaceable: kept.map(nameOf),
+        irreplaceable: kept.map(podName),
         ...(budgets.length > 0 && { budgets }),
         ...(undecided.length > 0 && { undecided }),
       };
@@ -108,12 +105,13 @@ export async function previewDrain(access: NodeAccess, machine: string, signal: 
     if (pod.deleting || (isKept && pod.irreplaceable !== "local-volume")) return "stays";
     const blocked = await evict(access, machine, pod, signal, { dryRun: true });
     if (blocked?.isUndecided)
-      throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: machine, operation: `evict ${nameOf(pod)}`, effect: "none" }, blocked.why);
+      throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: machine, operation: `evict ${podName(pod)}`, effect: "none" }, blocked.why);
     if (blocked?.budget) return "protected";
     return blocked || isKept ? "stays" : "evictable";
   };
   const previews: PodPreview[] = [];
-  for (const pod of (await readPods(access, machine, signal)).filter(holdsDrain)) previews.push({ pod: nameOf(pod), is: await judge(pod) });
+  for (const pod of (await readPods(access, machine, signal)).filter(holdsDrain))
+    previews.push({ pod: podName(pod), is: await judge(pod) });
   return previews;
 }
 

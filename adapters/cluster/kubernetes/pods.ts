@@ -1,8 +1,8 @@
 import { type AttachmentFilter, type PodView, workloadOf } from "../port.ts";
 import { hasGpuCrash, hasGpuLimit } from "./gpu-crashes.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
-import { findLocalVolumes } from "./local-volumes.ts";
 import type { NodeAccess } from "./nodes.ts";
+import { createFitsElsewhere, volumeTerms } from "./placement.ts";
 import { hasHostPath, hasLocalData, safeToEvict } from "./pod-data.ts";
 import { isReady, OUT_OF_SERVICE } from "./view.ts";
 
@@ -16,37 +16,33 @@ export interface PodRead extends PodView {
   readonly finished: boolean;
 }
 
-/** Pods bound to the machine's Node. Persistent volumes are read only when a pod has claims. */
+/** Pods bound to the machine's Node. */
 export async function readPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodRead[]> {
   const listed = await listPods(access, machine, signal);
-  const used = new Set(listed.flatMap((pod) => claims(pod).map((claim) => `${textAt(pod, "metadata", "namespace")}/${claim}`)));
-  const volumes = used.size > 0 ? await listVolumes(access, machine, signal) : [];
-  // A released volume still names its old claim, and a new claim may have the same name.
-  const inUse = volumes.filter((one) => used.has(claimOf(one)) && !["Released", "Failed"].includes(textAt(one, "status", "phase")));
-  const local = new Set((await findLocalVolumes(access, machine, inUse, signal)).map(claimOf));
+  const local = await readLocalClaims(access, machine, listed, signal);
   return listed.flatMap((pod) => podRead(pod, local) ?? []);
 }
 
-/** The time for all pages of the pods of a large cluster. */
-const allPodsMs = 240_000;
-
-/** The pet pods by machine. An annotation can mark a pet, and no selector matches annotations, so all pods are listed. */
-export async function readPets(
-  { client }: NodeAccess,
-  machineOf: (node: string) => string | undefined,
+/** The claims of a machine's pods whose volume no other Node can use. Persistent volumes are read only when a pod has claims. */
+export async function readLocalClaims(
+  access: NodeAccess,
+  machine: string,
+  pods: readonly unknown[],
   signal?: AbortSignal,
-): Promise<ReadonlyMap<string, readonly PodView[]>> {
-  const pets = new Map<string, PodView[]>();
-  const keepIfPet = (object: unknown): void => {
-    const pod = podRead(object, new Set());
-    if (pod?.irreplaceable !== "pet") return;
-    const machine = machineOf(textAt(object, "spec", "nodeName"));
-    if (machine !== undefined) pets.set(machine, [...(pets.get(machine) ?? []), podView(pod)]);
-  };
-  const path = "/api/v1/pods";
-  await client.list({ path, target: path, operation: "list pods", convert: keepIfPet, timeoutMs: allPodsMs, signal });
-  return pets;
+): Promise<Set<string>> {
+  const used = new Set(pods.flatMap(fullClaims));
+  const volumes = used.size > 0 ? await listVolumes(access, machine, signal) : [];
+  const fitsElsewhere = createFitsElsewhere(access, machine, signal);
+  const local = new Set<string>();
+  for (const volume of volumes.filter((one) => used.has(claimOf(one)) && isClaimed(one))) {
+    const terms = volumeTerms(volume);
+    if (terms && !(await fitsElsewhere(terms))) local.add(claimOf(volume));
+  }
+  return local;
 }
+
+/** A released volume still names its old claim, and a new claim may have the same name. */
+export const isClaimed = (volume: unknown): boolean => !["Released", "Failed"].includes(textAt(volume, "status", "phase"));
 
 /** Names of the persistent volumes that the filter's pods use on the machine's Node. */
 export async function readStayingVolumes(
@@ -152,6 +148,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   const deleting = text(field(pod, "metadata", "deletionTimestamp")) !== undefined;
   const notSafeToEvict = safeToEvict(pod) === "false";
   const ofMachine = !daemonSet && !mirror && !irreplaceable && !notSafeToEvict && servesItsMachine(pod, owner);
+  const ephemeral = items(field(pod, "spec", "volumes")).filter((volume) => field(volume, "ephemeral") !== undefined);
   const risk = riskOf(field(pod, "spec"));
   const since = text(field(pod, "status", "startTime")) ?? text(field(pod, "metadata", "creationTimestamp"));
   const grace = field(pod, "metadata", "deletionGracePeriodSeconds") ?? field(pod, "spec", "terminationGracePeriodSeconds");
@@ -168,6 +165,8 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),
     ...(ofMachine && { ofMachine }),
+    ...(mayFinish(pod) && { mayFinish: true }),
+    ...(ephemeral.some((volume) => local.has(`${namespace}/${name}-${textAt(volume, "name")}`)) && { losesVolume: true }),
     ...(hasHostPath(pod) && { hostPath: true }),
     ...(risk === undefined ? {} : { risk }),
     ...(risk === "gpu" && hasGpuCrash(pod) && { gpuCrashed: true }),
@@ -180,6 +179,8 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(notSafeToEvict && !deleting && { notSafeToEvict }),
   };
 }
+
+export const mayFinish = (pod: unknown): boolean => ["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy"));
 
 export function readinessOf(pod: unknown): Pick<PodView, "ready" | "started" | "wasReady"> {
   const starts = items(field(pod, "status", "containerStatuses")).map((one) => textAt(one, "state", "running", "startedAt"));
@@ -222,10 +223,9 @@ function whyIrreplaceable(
   if (labels["lightsout.dev/pet"] === "true" || annotations["lightsout.dev/pet"] === "true") return "pet";
   if (owner === undefined) return "unmanaged";
   if (safeToEvict(pod) === "true") return undefined;
-  const namespace = text(field(pod, "metadata", "namespace")) ?? "";
   // An emptyDir ends with its pod in every rollout, and an eviction deletes nothing in a hostPath. So they count only if their owner says so.
   if (safeToEvict(pod) === "false" && hasLocalData(pod)) return "local-volume";
-  return claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
+  return fullClaims(pod).some((claim) => local.has(claim)) ? "local-volume" : undefined;
 }
 
 /** Controllers that make a pod for each Node: Longhorn's, Datadog's, and the Node itself. */
@@ -249,6 +249,9 @@ export function claims(pod: unknown): string[] {
     return named ?? own ?? [];
   });
 }
+
+/** Like `claims`, as `namespace/name`. */
+export const fullClaims = (pod: unknown): string[] => claims(pod).map((claim) => `${textAt(pod, "metadata", "namespace")}/${claim}`);
 
 export const claimOf = (volume: unknown): string =>
   `${text(field(volume, "spec", "claimRef", "namespace"))}/${text(field(volume, "spec", "claimRef", "name"))}`;

@@ -3,7 +3,7 @@ import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { field, items, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
-import { claims, listPods, listPodsIn, podRead, podView, readinessOf } from "./pods.ts";
+import { claims, listPods, listPodsIn, mayFinish, podRead, podView, readinessOf } from "./pods.ts";
 
 export async function readReplicas(access: NodeAccess, namespace: string, signal?: AbortSignal): Promise<Replica[]> {
   return (await listPodsIn(access, namespace, signal)).flatMap((pod) => replicaOf(pod) ?? []);
@@ -59,7 +59,7 @@ function replicaOf(pod: unknown): Replica | undefined {
     wasReady,
     isRunning: containers.some((one) => field(one, "state", "running") !== undefined),
     isDeleting: read.deleting === true,
-    ...(["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy")) && { mayFinish: true }),
+    ...(mayFinish(pod) && { mayFinish: true }),
     error,
     claims: claims(pod).map((claim) => `${read.namespace}/${claim}`),
   };

@@ -1,6 +1,6 @@
 import { admit, forEachConcurrently, type Permit } from "#events";
-import type { PodRemoval } from "../port.ts";
-import { evict, nameOf } from "./drain.ts";
+import { type PodRemoval, podName } from "../port.ts";
+import { evict } from "./drain.ts";
 import { field, items } from "./json.ts";
 import { changeNode, type NodeAccess, readNode } from "./nodes.ts";
 import { listPods, podRead } from "./pods.ts";
@@ -56,8 +56,8 @@ export async function removeTerminatingPods(
   const left: PodRemoval["left"][number][] = [];
   await forEachConcurrently(pods, evictionsAtOnce, async (pod) => {
     const blocked = await evict(access, machine, pod, signal, { force: true });
-    if (blocked) left.push({ pod: nameOf(pod), why: blocked.why });
-    else removed.push(nameOf(pod));
+    if (blocked) left.push({ pod: podName(pod), why: blocked.why });
+    else removed.push(podName(pod));
   });
   return { removed: removed.sort(), left };
 }

@@ -1,4 +1,4 @@
-import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
+import { type Cluster, type NodeView, podName } from "#adapters/cluster/port.ts";
 import {
   bucketCopy,
   builtinTypeOf,
@@ -21,7 +21,7 @@ import {
 } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { nodeChanges } from "../../shared/fleet/node-changes.ts";
-import { type CrashedPod, fullName, readCrashedPods } from "../probes/crashed-pods.ts";
+import { type CrashedPod, readCrashedPods } from "../probes/crashed-pods.ts";
 import { acceptsGpuPods, hasBrokenGpu } from "../rules/crashed-pods.ts";
 
 const roundMs = 20_000;
@@ -48,7 +48,7 @@ function stuckPods({ pods }: Watched, now: number): { readonly pod: Tracked; rea
   return pods.flatMap((pod) => {
     if (pod.leavingSince !== undefined && now - pod.leavingSince < patienceMs) return [];
     const why = pod.whyStays ?? (pod.isTerminating ? "it is still terminating" : "gpu-evict has not evicted it");
-    return { pod, text: `${fullName(pod)} (${why})` };
+    return { pod, text: `${podName(pod)} (${why})` };
   });
 }
 

@@ -1,4 +1,4 @@
-import { type PodIdentity, type PodView, whyKept, workloadOf } from "#adapters/cluster/port.ts";
+import { type PodIdentity, podName, whyKept, workloadOf } from "#adapters/cluster/port.ts";
 import type { Ports } from "../../shared/define/define.ts";
 import { acceptsGpuPods, hasBrokenGpu, isCrashedInPlace } from "../rules/crashed-pods.ts";
 
@@ -24,9 +24,6 @@ const refusals = {
   stays: "the Kubernetes API refuses its eviction",
 } as const;
 
-/** `namespace/name`. */
-export const fullName = ({ name, namespace }: Pick<PodView, "name" | "namespace">): string => `${namespace}/${name}`;
-
 /** Reads the crashed pods of a machine with a broken GPU, and checks for each whether a drain would evict it without asking. */
 export async function readCrashedPods(
   machine: string,
@@ -35,7 +32,7 @@ export async function readCrashedPods(
 ): Promise<CrashedPods> {
   const none = { crashed: [], uids: [] };
   // Only `pods` knows which volumes are local, and only `podsWithOwners` has the uids.
-  const views = new Map((await cluster.pods(machine, signal)).filter(isCrashedInPlace).map((pod) => [fullName(pod), pod]));
+  const views = new Map((await cluster.pods(machine, signal)).filter(isCrashedInPlace).map((pod) => [podName(pod), pod]));
   if (views.size === 0) return none;
   const [node, record, pods] = await Promise.all([
     cluster.node(machine, signal),
@@ -49,9 +46,9 @@ export async function readCrashedPods(
   const mayEvictAny = obstacle === undefined && views.values().some((pod) => !pod.deleting && whyKept(pod) === undefined);
   const previews = new Map((mayEvictAny ? await cluster.previewDrain(machine, signal) : []).map(({ is, pod }) => [pod, is]));
   const crashed = pods.filter(isCrashedInPlace).flatMap(({ deleting = false, name, namespace, uid }): CrashedPod[] => {
-    const pod = views.get(fullName({ name, namespace }));
+    const pod = views.get(podName({ name, namespace }));
     if (!pod) return [];
-    const refusal = refusals[previews.get(fullName(pod)) ?? "evictable"];
+    const refusal = refusals[previews.get(podName(pod)) ?? "evictable"];
     const whyStays = deleting ? undefined : (whyKept(pod) ?? (obstacle && `${machine}: ${obstacle}`) ?? refusal);
     return [
       { name, namespace, uid, workload: workloadOf(pod), isTerminating: deleting, whyStays, isRestricted: restriction !== undefined },

@@ -1,4 +1,4 @@
-import { type Cluster, newcomersOn, type PodView, workloadOf, workloadsOn } from "#adapters/cluster/port.ts";
+import { type Cluster, newcomersOn, type PodView, podName, workloadOf, workloadsOn } from "#adapters/cluster/port.ts";
 import {
   type BaseContext,
   bucketCopy,
@@ -10,7 +10,6 @@ import {
   powerRecord,
   timeoutOn,
 } from "#events";
-import { podName } from "../rules/fates.ts";
 import { type Departure, hostThatFailedAt, type Loss, precedes, type SuspectWorkload, suspectsOf } from "../rules/suspects.ts";
 import { evictionRecord } from "./eviction/records.ts";
 

@@ -1,5 +1,5 @@
-import type { Cluster, OwnedPod } from "#adapters/cluster/port.ts";
-import { isWorkload, podName } from "../rules/fates.ts";
+import { type Cluster, type OwnedPod, podName } from "#adapters/cluster/port.ts";
+import { isWorkload } from "../rules/fates.ts";
 
 /** Like `podsWithOwners`, but also marks the pods with local volumes. That lists all volumes, if a pod has a claim. */
 export async function readPodsWithLocalData(

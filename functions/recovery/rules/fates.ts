@@ -1,6 +1,6 @@
 // What becomes of a pod if its machine fails. Early eviction, the forecast and the list of stuck pods use this rule.
 // An automatic fence never depends on it.
-import { hasEnded, isGpuResource, type OwnedPod, type PodIdentity, type PodView } from "#adapters/cluster/port.ts";
+import { hasEnded, isGpuResource, type OwnedPod, type PodView, podName } from "#adapters/cluster/port.ts";
 import { type Around, type Fit, findRoom } from "./room.ts";
 
 /** `after-timeout`: Kubernetes replaces the pod by itself, when its toleration of five minutes ends. */
@@ -51,8 +51,6 @@ const bySetting: Readonly<Record<NonNullable<OwnedPod["staysFor"]>, string>> = {
   "fixed-address": "it has a fixed address",
   "no-surge": "its Deployment has maxSurge: 0",
 };
-
-export const podName = ({ name, namespace }: Omit<PodIdentity, "uid">): string => `${namespace}/${name}`;
 
 /** Whether the pod is a workload that runs or starts. Kubernetes is already replacing a pod that is marked for deletion. */
 export const isWorkload = (pod: PodView): boolean => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !pod.deleting && !hasEnded(pod);

@@ -1,9 +1,9 @@
 // Sums up the fates of pods by workload.
 
-import { type OwnedPod, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
+import { type OwnedPod, podName, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
 import type { WorkloadForecast } from "#adapters/operator/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
-import { type Fate, isOfJob, podName, reasonOf } from "./fates.ts";
+import { type Fate, isOfJob, reasonOf } from "./fates.ts";
 
 /** The worst comes first. */
 const phrases: Readonly<Record<WorkloadForecast["fate"], string>> = {

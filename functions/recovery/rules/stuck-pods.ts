@@ -1,6 +1,6 @@
 // The pods that a machine holds up while it is down. The dashboard and the requests for a manual fence name them.
-import { hasEnded, type OwnedPod } from "#adapters/cluster/port.ts";
-import { isFreedByEviction, isFreedWithoutFence, podName } from "./fates.ts";
+import { hasEnded, type OwnedPod, podName } from "#adapters/cluster/port.ts";
+import { isFreedByEviction, isFreedWithoutFence } from "./fates.ts";
 
 export interface StuckPod {
   /** `namespace/name`. */

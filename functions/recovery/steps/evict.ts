@@ -1,8 +1,8 @@
-import { earlyEviction, type PodIdentity, workloadsOn } from "#adapters/cluster/port.ts";
+import { earlyEviction, type PodIdentity, podName, workloadsOn } from "#adapters/cluster/port.ts";
 import { listed, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { whyNotSilent } from "../probes/signs-of-life.ts";
-import { isWorkload, podName } from "../rules/fates.ts";
+import { isWorkload } from "../rules/fates.ts";
 
 /** A machine that has not renewed its lease since `lease`. */
 interface Silence {

@@ -1,4 +1,4 @@
-import { cordonedByUs, type PodIdentity } from "#adapters/cluster/port.ts";
+import { cordonedByUs, type PodIdentity, podName } from "#adapters/cluster/port.ts";
 import type { BoundPod, Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { listed, RefusedError, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
@@ -28,8 +28,6 @@ type Began = Pick<MoveAttempt, "at" | "run" | keyof Request> & {
 const maxWaiting = 100;
 /** A disruption budget may allow the next eviction only when the previous pod's replacement is Ready. These rounds take five minutes. */
 const maxRounds = 20;
-
-const nameOf = ({ name, namespace }: Pick<PodIdentity, "name" | "namespace">): string => `${namespace}/${name}`;
 
 function loadOf({ scheduling }: Ports): Load {
   const load = scheduling.seen();
@@ -111,19 +109,19 @@ export async function findEvictable(move: Began, step: Step, ports: Ports): Prom
   const { evicts, machine, workloads } = move;
   const read = async (signal: AbortSignal) => {
     const previews = await ports.cluster.previewDrain(machine, signal);
-    const pods = (await ports.cluster.podsWithOwners(machine, signal)).filter((pod) => evicts.includes(nameOf(pod)));
+    const pods = (await ports.cluster.podsWithOwners(machine, signal)).filter((pod) => evicts.includes(podName(pod)));
     return pods.map(({ hasOneNode, name, namespace, uid }) => {
-      const preview = previews.find(({ pod }) => pod === nameOf({ name, namespace }));
+      const preview = previews.find(({ pod }) => pod === podName({ name, namespace }));
       return { name, namespace, uid, is: hasOneNode || !preview ? "stays" : preview.is };
     });
   };
   const pods = await step.read("check the disruption budgets", read, { timeout: "2m", brief: true });
   const kept = pods.filter(({ is }) => is !== "evictable");
   if (kept.length === 0) return pods;
-  const protects = kept.flatMap((pod) => workloads[evicts.indexOf(nameOf(pod))] ?? []);
+  const protects = kept.flatMap((pod) => workloads[evicts.indexOf(podName(pod))] ?? []);
   await step.run("record the protected pods", () => recordMove(move, { protects }, ports));
   const reasons = kept.map((pod) =>
-    pod.is === "protected" ? `a PodDisruptionBudget protects ${nameOf(pod)}` : `${nameOf(pod)} cannot be moved`,
+    pod.is === "protected" ? `a PodDisruptionBudget protects ${podName(pod)}` : `${podName(pod)} cannot be moved`,
   );
   throw new RefusedError(listed(reasons));
 }
@@ -135,7 +133,7 @@ export async function evictAll(move: Began, pods: readonly PodIdentity[], step: 
   const evict = async (signal: AbortSignal) => {
     const node = await ports.cluster.node(machine, signal);
     if (!node || cordonedByUs(node, ports.inventory.site) !== run) throw new RefusedError(`someone else changed the cordon of ${machine}`);
-    requirePossible(move, left.map(nameOf), await ports.capacity.fleet(), ports);
+    requirePossible(move, left.map(podName), await ports.capacity.fleet(), ports);
     await recordMove(move, { hasEvicted: true }, ports);
     const refused: (PodIdentity & { readonly why: string })[] = [];
     for (const pod of left) {
@@ -148,7 +146,7 @@ export async function evictAll(move: Began, pods: readonly PodIdentity[], step: 
     const name = round === 1 ? "evict the pods in the way" : `evict the remaining pods ${round}`;
     const refused = await step.run(name, evict, { guarded: true, timeout: "2m", planned: [] });
     if (refused.length === 0) return;
-    if (round === maxRounds) throw new RefusedError(`could not evict ${listed(refused.map((pod) => `${nameOf(pod)} (${pod.why})`))}`);
+    if (round === maxRounds) throw new RefusedError(`could not evict ${listed(refused.map((pod) => `${podName(pod)} (${pod.why})`))}`);
     left = refused;
     await step.sleep(`wait before eviction ${round + 1}`, "15s");
   }
@@ -164,7 +162,7 @@ export async function untilReplaced(move: Began, areAllEvicted: boolean, step: S
     return step.until(name, probe, { every: "2s", within, planned: true });
   };
   const areGone = async (_: Load, signal: AbortSignal): Promise<boolean> =>
-    !(await ports.cluster.pods(machine, signal)).some((pod) => evicts.includes(nameOf(pod)));
+    !(await ports.cluster.pods(machine, signal)).some((pod) => evicts.includes(podName(pod)));
   if (areAllEvicted) {
     // A StatefulSet creates the replacement only when the old pod is gone.
     await until("the evicted pods are gone", "10m", areGone);

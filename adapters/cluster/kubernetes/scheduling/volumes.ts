@@ -1,6 +1,6 @@
 import type { Shape, Stock, Term } from "../../../scheduling/port.ts";
 import { field, items, strings, textAt, texts } from "../json.ts";
-import { isLocal } from "../local-volumes.ts";
+import { isLocal } from "../placement.ts";
 import { quantity } from "../requests.ts";
 import { anywhere, hasLabels, labelTerm, merged, onNode, termsOf } from "./terms.ts";
 

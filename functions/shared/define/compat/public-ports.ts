@@ -22,7 +22,7 @@ type Optional<Port, Added extends keyof Port> = Omit<Port, Added> & Partial<Pick
 
 interface PublicCluster extends Optional<Omit<Cluster, "checks">, "isFencedByCeph" | "removeTerminatingPods" | "services"
     | "checkAccess" | "previewDrain" | "podsWithOwners" | "missingForOwners" | "evict" | "replicaStates" | "claimedVolumes"
-    | "podsAndReplicas" | "desiredReplicas" | "pets" | "workloadSizes"> {
+    | "podsAndReplicas" | "desiredReplicas" | "pets" | "workloadSizes" | "podsByMachine"> {
   /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
   readonly checks?: Optional<ClusterChecks, "hasClaims" | "tryJob">;
 }
