@@ -32,7 +32,7 @@ function noteOf({ note, run, state }: RolloutRow, omitsCause: boolean): string |
 const maxUpToDate = 10;
 
 /** A rollout's table, with what else it changes and how far it is. Causes that the run's `outcome` states are not repeated. */
-export function rolloutLines({ changes, of, rows, says }: RolloutTable, outcome = ""): Line[] {
+export function rolloutLines({ changes, of, rows, says, workloads }: RolloutTable, outcome = ""): Line[] {
   const current = rows.filter(({ state }) => state === "up-to-date");
   const isFolded = current.length > maxUpToDate;
   const shown = isFolded ? rows.filter(({ state }) => state !== "up-to-date") : rows;
@@ -43,6 +43,7 @@ export function rolloutLines({ changes, of, rows, says }: RolloutTable, outcome 
     ...(shown.length > 0 ? table(["MACHINE", "FROM", "TO", "STATE", "NOTE"], cells, { spare }) : []),
     ...(isFolded ? [`Up to date: ${listed(current.map(({ machine }) => machine))}`] : []),
     ...changes.flatMap(({ lines, machines }) => ["", `On ${listed(machines)}:`, ...lines.map((line) => withHashes(`  ${line}`))]),
+    ...(workloads ? ["", ...workloads] : []),
     "",
     paint(
       "bold",

@@ -1,7 +1,7 @@
 import type { Claim, GpuSign, LedgerEntry, Permit } from "#events";
 import type { ClusterChecks } from "../checks/port.ts";
 import type { Load } from "../scheduling/port.ts";
-import type { DrainReport, DrainRequest, PodPreview } from "./drain.ts";
+import type { DrainApprovals, DrainReport, DrainRequest, PodPreview } from "./drain.ts";
 import type { OwnedPod, PlacedPod, PodIdentity, PodView } from "./pods.ts";
 
 export * from "./drain.ts";
@@ -34,7 +34,7 @@ export interface Cluster {
    */
   drain(machine: string, options: DrainRequest, signal?: AbortSignal): Promise<DrainReport>;
   /** What a drain would do now with each pod that it cares about. Evictions are only dry runs. Throws if the API does not decide one. */
-  previewDrain(machine: string, signal?: AbortSignal): Promise<readonly PodPreview[]>;
+  previewDrain(machine: string, signal?: AbortSignal, approved?: DrainApprovals): Promise<readonly PodPreview[]>;
   /** Pods bound to the Node now, DaemonSet and mirror pods marked. */
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
   /** The pet pods of every machine that has any. It lists all pods of the cluster, so call it rarely. */

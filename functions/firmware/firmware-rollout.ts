@@ -5,7 +5,7 @@ import { passive } from "../shared/rules/traits.ts";
 import { subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 import { rollOut } from "../upgrade/steps/rollout.ts";
 import { compareFirmware } from "./probes/read.ts";
-import { approvalStep, planFirmwareRollout, questionOf } from "./steps/plan.ts";
+import { planFirmwareRollout, questionOf } from "./steps/plan.ts";
 
 const subject = subjects["firmware-rollout"];
 
@@ -22,7 +22,7 @@ export default defineRunbook(
     const { confirm, now = false } = event.data;
     const plan = await step.read(subject.planStep, (signal) => planFirmwareRollout(event.data, ports, signal), { timeout: "2h" });
     if (plan.order.length > 0)
-      await step.approve(approvalStep, { ask: questionOf(plan), plan, within: "24h", needless: neverNeedless, kinds: ["fleet"] });
+      await step.approve(subject.approvalStep, { ask: questionOf(plan), plan, within: "24h", needless: neverNeedless, kinds: ["fleet"] });
     return await rollOut(
       {
         subject,

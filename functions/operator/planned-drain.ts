@@ -1,15 +1,15 @@
-import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
+import { holdsDrain, isKept, type PodView, podName } from "#adapters/cluster/port.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
 import { type Clock, explain, listed, timeoutOn } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 
 const timeoutMs = 5000;
 
-const namesOf = (pods: readonly PodView[]): string => listed(pods.map(({ name, namespace }) => `${namespace}/${name}`));
+const namesOf = (pods: readonly PodView[]): string => listed(pods.map(podName));
 
 function drainText(pods: readonly PodView[]): string {
-  const affected = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod));
-  const { evicted, kept } = Object.groupBy(affected, (pod) => (pod.irreplaceable || pod.notSafeToEvict ? "kept" : "evicted"));
+  const affected = pods.filter(holdsDrain);
+  const { evicted, kept } = Object.groupBy(affected, (pod) => (isKept(pod) ? "kept" : "evicted"));
   return [evicted ? `evict ${namesOf(evicted)}` : "no pods to evict", ...(kept ? [`cannot move ${namesOf(kept)}`] : [])].join("; ");
 }
 

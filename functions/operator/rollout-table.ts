@@ -1,6 +1,7 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
 import { counted, humanDuration } from "#events";
 import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../shared/rules/upgrade/rollout-plan.ts";
+import { workloadLines } from "../shared/rules/upgrade/rollout-workloads.ts";
 
 /** The progress of a machine that the rollout has reached. */
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {
@@ -50,7 +51,8 @@ export function tableOf(course: Course): RolloutTable {
       ? [counted(total, "machine"), paceOf(plan), time]
       : [`${done} of ${total} done`, failed > 0 && `${failed} failed`, time && `${time} left`];
   const says = ordered.length === 0 ? "nothing to do" : progress.filter(Boolean).join(", ");
-  return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [] };
+  const workloads = plan.workloads && rest !== "not-started" && { workloads: workloadLines(plan.workloads) };
+  return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [], ...workloads };
 }
 
 /** Describes how many worker Nodes are changed in parallel. Empty if the machines are changed one at a time. */

@@ -1,7 +1,25 @@
-import type { BudgetRefusal, DrainReport, DrainRequest, PodPreview } from "#adapters/cluster/port.ts";
+import {
+  awaitsLastPods,
+  type BudgetRefusal,
+  type DrainApprovals,
+  type DrainPod,
+  type DrainReport,
+  type DrainRequest,
+  goesLast,
+  holdsDrain,
+  isKept,
+  lastPodsMs,
+  mayStay,
+  type PodPreview,
+  podName,
+  reportLastPods,
+  switchoverMs,
+  whyKept,
+} from "#adapters/cluster/port.ts";
 import type { Clock } from "#events";
 import type { FakeApi, FakePod } from "./faults.ts";
 import { canDetach, type FakeMachine } from "./machine.ts";
+import { placedPod } from "./pod-view.ts";
 import { hasDeadRuntime } from "./symptoms.ts";
 
 /** How often a blocked drain checks its pods. */
@@ -10,13 +28,20 @@ const everyMs = 5000;
 /** `namespace/name`. */
 export const nameOf = ({ name, namespace = "default" }: FakePod): string => `${namespace}/${name}`;
 
-const holdsDrain = ({ daemonSet, mirror }: FakePod): boolean => !daemonSet && !mirror;
+/** A pod as the rules of the real drain see it. */
+type Pod = DrainPod & { readonly fake: FakePod };
+
+const readPods = ({ pods }: FakeMachine): Pod[] =>
+  pods.map((fake) => ({ ...placedPod(fake), hasAttachment: Boolean(fake.volumes?.length), fake })).filter(holdsDrain);
+
+const isProtected = ({ fake }: Pod): boolean => fake.blockedBy !== undefined;
+
+const failsDryRun = (pod: Pod, pods: readonly Pod[], approved: DrainApprovals | undefined): boolean =>
+  isProtected(pod) && !awaitsLastPods(pod, pods, approved);
 
 /** Only the kubelet removes an evicted pod, after the runtime has stopped it. */
 const cannotEnd = (machine: FakeMachine, pod: FakePod): boolean =>
   pod.terminating === true || (machine.up() && (!machine.reports() || hasDeadRuntime(machine)));
-
-const isEvictable = ({ blockedBy, irreplaceable }: FakePod): boolean => blockedBy === undefined && irreplaceable === undefined;
 
 interface Surroundings {
   readonly clock: Clock;
@@ -26,34 +51,60 @@ interface Surroundings {
   readonly requireApi: () => unknown;
 }
 
-/** Like the real drain, reads the pods again and again, until only irreplaceable ones are left or the deadline has passed. */
+/** Like the real drain, reads the pods again and again, until it waits for no pod or the deadline has passed. */
 export async function drainFake(machine: FakeMachine, request: DrainRequest, around: Surroundings): Promise<DrainReport> {
-  const { deadlineMs, onBlocked, onlyOfMachine } = request;
+  const { approved, deadlineMs, onBlocked, onlyOfMachine } = request;
   const { api, clock, requireApi, signal } = around;
-  const end = clock.mono() + deadlineMs;
-  const read = (): FakePod[] => machine.pods.filter((pod) => holdsDrain(pod) && (!onlyOfMachine || pod.ofMachine));
-  const isGoing = (pod: FakePod): boolean => pod.irreplaceable === undefined;
-  const evicted: FakePod[] = [];
+  const began = clock.mono();
+  let end = began + deadlineMs;
+  let isLastPhase = false;
+  const read = (): Pod[] => readPods(machine).filter((pod) => !onlyOfMachine || pod.ofMachine);
   let here = read();
-  for (let pauseMs = api.drainMs; ; pauseMs = Math.min(everyMs, end - clock.mono())) {
-    const blocked = here.find((pod) => pod.blockedBy !== undefined);
-    if (blocked) await onBlocked?.(`${nameOf(blocked)} (${whyItStays(blocked)})`);
-    await clock.sleep(pauseMs, signal);
-    const gone = api.reachable ? here.filter((pod) => isEvictable(pod) && !cannotEnd(machine, pod)) : [];
+  const evicted: Pod[] = [];
+
+  const isWaiting = (pod: Pod): boolean => !isLastPhase && goesLast(pod, approved);
+  const isPostponed = (pod: Pod): boolean => isWaiting(pod) && !failsDryRun(pod, here, approved);
+  const isObstacle = (pod: Pod): boolean => !isPostponed(pod) && !mayStay(pod, isProtected(pod), approved);
+  const maySwitchOver = (pod: Pod): boolean => approved !== undefined && isProtected(pod) && clock.mono() < began + switchoverMs;
+  const isAwaited = (pod: Pod): boolean => isObstacle(pod) && (!isKept(pod, approved) || maySwitchOver(pod));
+  const canGo = (pod: Pod): boolean => !isKept(pod, approved) && !isWaiting(pod) && !isProtected(pod) && !cannotEnd(machine, pod.fake);
+  const evictEach = (): void => {
+    const gone = api.reachable ? here.filter(canGo) : [];
     evicted.push(...gone);
-    machine.pods = machine.pods.filter((pod) => !gone.includes(pod));
+    machine.pods = machine.pods.filter((pod) => !gone.some(({ fake }) => fake === pod));
     here = read();
-    if (!here.some(isGoing) || clock.mono() >= end) break;
+  };
+
+  for (let pauseMs = api.drainMs; ; pauseMs = Math.min(everyMs, end - clock.mono())) {
+    const blocked = here.find(isProtected);
+    if (blocked) await onBlocked?.(`${podName(blocked)} (${whyItStays(blocked, approved)})`);
+    await clock.sleep(pauseMs, signal);
+    evictEach();
+    if (here.some(isWaiting) && !here.some(isObstacle)) {
+      isLastPhase = true;
+      end = Math.max(end, clock.mono() + lastPodsMs);
+      evictEach();
+    }
+    if (!here.some(isAwaited) || clock.mono() >= end) break;
   }
   requireApi();
-  if (request.detachMs) await detachVolumes(machine, evicted, request.detachMs, around);
-  const budgets = here.flatMap(budgetOf);
-  return {
-    evicted: evicted.map(nameOf),
-    left: here.map((pod) => ({ pod: nameOf(pod), why: whyItStays(pod) })),
-    irreplaceable: here.filter((pod) => !isGoing(pod)).map(nameOf),
+  const left = here.filter((pod) => !isPostponed(pod));
+  const budgets = left.flatMap(({ fake }) => budgetOf(fake));
+  const report = {
+    evicted: evicted.map(podName),
+    left: left.map((pod) => ({ pod: podName(pod), why: whyItStays(pod, approved) })),
+    irreplaceable: left.filter((pod) => isKept(pod, approved)).map(podName),
     ...(budgets.length > 0 && { budgets }),
+    ...reportLastPods({ postponed: here.filter(isPostponed), gone: evicted }, approved),
   };
+  if (request.detachMs)
+    await detachVolumes(
+      machine,
+      evicted.map(({ fake }) => fake),
+      request.detachMs,
+      around,
+    );
+  return report;
 }
 
 /** Detaches the volumes that only the evicted pods used, and waits for a limited time while they are stuck. */
@@ -71,10 +122,10 @@ async function detachVolumes(
 }
 
 /** What `drainFake` would do now. */
-export const previewFakeDrain = (machine: FakeMachine): PodPreview[] =>
-  machine.pods.filter(holdsDrain).map((pod) => {
-    if (pod.blockedBy !== undefined) return { pod: nameOf(pod), is: "protected" };
-    return { pod: nameOf(pod), is: isEvictable(pod) && !cannotEnd(machine, pod) ? "evictable" : "stays" };
+export const previewFakeDrain = (machine: FakeMachine, approved?: DrainApprovals): PodPreview[] =>
+  readPods(machine).map((pod, _, pods) => {
+    if (failsDryRun(pod, pods, approved)) return { pod: podName(pod), is: "protected" };
+    return { pod: podName(pod), is: isKept(pod, approved) || cannotEnd(machine, pod.fake) ? "stays" : "evictable" };
   });
 
 function budgetOf(pod: FakePod): BudgetRefusal[] {
@@ -84,7 +135,8 @@ function budgetOf(pod: FakePod): BudgetRefusal[] {
     : [{ pod: nameOf(pod), budget: `${namespace}/${blockedBy}`, protects: `the availability of ${owner}` }];
 }
 
-function whyItStays({ blockedBy, irreplaceable }: FakePod): string {
-  if (blockedBy !== undefined) return `PodDisruptionBudget ${blockedBy}`;
-  return irreplaceable === undefined ? "still terminating" : `irreplaceable: ${irreplaceable}`;
+function whyItStays(pod: Pod, approved: DrainApprovals | undefined): string {
+  if (isProtected(pod)) return `PodDisruptionBudget ${pod.fake.blockedBy}`;
+  if (!isKept(pod, approved)) return "still terminating";
+  return pod.irreplaceable ? `irreplaceable: ${pod.irreplaceable}` : `${whyKept(pod)}`;
 }

@@ -124,7 +124,7 @@ export function createFakeCluster(options: {
       machine.did.drain += 1;
       return await drainFake(machine, request, { clock, api, signal, requireApi: () => of(name, "drain") });
     },
-    previewDrain: async (name) => previewFakeDrain(withNode(name, "drain")),
+    previewDrain: async (name, _, approved) => previewFakeDrain(withNode(name, "drain"), approved),
     pods: async (name) => podsOn(name),
     async pets() {
       of(machines[0]?.name ?? "", "read pods");

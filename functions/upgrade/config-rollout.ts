@@ -26,7 +26,7 @@ export default defineRunbook(
     await untilTrialsEnd(() => machinesIn(request, ports).map(({ name }) => name), step, ports);
     const plan = await step.read(subject.planStep, (signal) => planConfigRollout(request, ports, signal), { timeout: "30m" });
     if (plan.order.length > 0)
-      await step.approve("agree to the differences", {
+      await step.approve(subject.approvalStep, {
         ask: questionOf(plan, pool),
         plan,
         within: "24h",

@@ -2,8 +2,10 @@ import { listed, neverNeedless, rolloutRequested } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRollout } from "../shared/previews/fleet.ts";
+import { readWorkloads } from "../shared/probes/rollout-workloads.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { type RolloutPlan, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { workloadsText } from "../shared/rules/upgrade/rollout-workloads.ts";
 import { canariesText, cycleText, paceText, planRollout } from "../shared/steps/rollout-plan.ts";
 import { changesText } from "../shared/steps/system-question.ts";
 import { runningAnywhere } from "./steps/moved.ts";
@@ -26,7 +28,7 @@ export default defineRunbook(
     const plan = await step.read(subject.planStep, (signal) => planUpgrades(event.data, ports, signal), { timeout: "10m" });
     const isAsked = plan.order.length > (event.data.ask ? 0 : 1);
     if (isAsked)
-      await step.approve("agree to the order", {
+      await step.approve(subject.approvalStep, {
         ask: questionOf(plan, pool),
         plan,
         within: "24h",
@@ -60,12 +62,12 @@ export default defineRunbook(
 
 async function planUpgrades(request: Parameters<typeof rolloutRequested.key>[0], ports: Ports, signal: AbortSignal): Promise<RolloutPlan> {
   const plan = await planRollout(request, (machine) => examineForRollout(machine, request.version, ports, signal), ports, signal);
-  return { ...plan, cycleIfHung: true };
+  return { ...plan, ...(await readWorkloads(plan.order, ports, signal)), cycleIfHung: true };
 }
 
 function questionOf(plan: RolloutPlan, pool: string | undefined): string {
   const { length } = plan.order;
   const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
   const what = length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canariesText(plan)}`;
-  return `Upgrade ${what}?${paceText(plan)}${cycleText(plan)}${changesText(plan)}`;
+  return `Upgrade ${what}?${paceText(plan)}${workloadsText(plan)}${cycleText(plan)}${changesText(plan)}`;
 }

@@ -1,5 +1,5 @@
 import { ignoreDeviceFailure, listed, plural } from "#events";
-import type { BudgetRefusal } from "../port.ts";
+import { type BudgetRefusal, podName } from "../port.ts";
 import type { Refusal } from "./failures.ts";
 import { field, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
@@ -27,7 +27,7 @@ export async function describeBudget(
   const protects = pod.owner?.startsWith("InstanceManager/")
     ? await ofLonghorn(access, machine, signal)
     : (ofCeph(name ?? pod.name) ?? `the availability of ${pod.owner ?? pod.name}`);
-  return { pod: `${pod.namespace}/${pod.name}`, ...(name !== undefined && { budget: `${pod.namespace}/${name}` }), protects };
+  return { pod: podName(pod), ...(name !== undefined && { budget: `${pod.namespace}/${name}` }), protects };
 }
 
 /** By the names that Rook gives its budgets (pkg/operator/ceph/disruption/clusterdisruption). */
@@ -39,13 +39,17 @@ function ofCeph(budget: string): string | undefined {
 }
 
 /** Longhorn keeps the budget of a cordoned Node for a last healthy replica and for attached volumes (`canDeleteInstanceManagerPDB`). */
-async function ofLonghorn({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<string> {
-  // The budget has decided. The replicas only add names, so the question does not depend on them.
-  const replicas = await readObjects(client, "/apis/longhorn.io/v1beta2/replicas", signal).catch(ignoreDeviceFailure);
-  const healthy = (replicas ?? []).filter((one) => textAt(one, "spec", "healthyAt") !== "" && textAt(one, "spec", "failedAt") === "");
-  const last = [...Map.groupBy(healthy, (one) => textAt(one, "spec", "volumeName"))]
-    .filter(([, copies]) => copies.every((one) => field(one, "spec", "nodeID") === nodeOf(machine)))
-    .map(([volume]) => volume);
+async function ofLonghorn(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<string> {
+  const last = await readLastReplicas(access, machine, signal);
   if (last.length === 0) return "the last healthy replica of a Longhorn volume, or a volume that is still attached to this machine";
   return `the last healthy replica of the Longhorn ${plural(last.length, "volume")} ${listed(last.toSorted())}`;
+}
+
+/** The Longhorn volumes whose last healthy replica is on the machine. Empty if they cannot be read, because the budget still protects them. */
+export async function readLastReplicas({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<string[]> {
+  const replicas = await readObjects(client, "/apis/longhorn.io/v1beta2/replicas", signal).catch(ignoreDeviceFailure);
+  const healthy = (replicas ?? []).filter((one) => textAt(one, "spec", "healthyAt") !== "" && textAt(one, "spec", "failedAt") === "");
+  return [...Map.groupBy(healthy, (one) => textAt(one, "spec", "volumeName"))]
+    .filter(([, copies]) => copies.every((one) => field(one, "spec", "nodeID") === nodeOf(machine)))
+    .map(([volume]) => volume);
 }

@@ -12,7 +12,8 @@ import { createKubeClient } from "./client.ts";
 import { readClockOffset } from "./clock-offset.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { waitForDetach } from "./detach.ts";
-import { drain, evict, previewDrain } from "./drain.ts";
+import { drain, previewDrain } from "./drain.ts";
+import { evict } from "./evict.ts";
 import { refusal } from "./failures.ts";
 import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
 import { countDraGpus, followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
@@ -130,7 +131,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       if (asked.detachMs && !report.undecided) await waitForDetach(access, machine, { ...pace, ...volumes, withinMs: asked.detachMs });
       return report;
     },
-    previewDrain: (machine, signal) => previewDrain(access, machine, signal),
+    previewDrain: (machine, signal, approved) => previewDrain(access, machine, { approved, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     pets: (signal) => readPets(access, machineOf, signal),
     podsByMachine: (signal) => readPodsByMachine(access, machineOf, signal),

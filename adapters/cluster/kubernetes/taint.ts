@@ -1,6 +1,6 @@
 import { admit, forEachConcurrently, type Permit } from "#events";
 import { type PodRemoval, podName } from "../port.ts";
-import { evict } from "./drain.ts";
+import { evict } from "./evict.ts";
 import { field, items } from "./json.ts";
 import { changeNode, type NodeAccess, readNode } from "./nodes.ts";
 import { listPods, podRead } from "./pods.ts";

@@ -28,6 +28,7 @@ export const rolloutTable = named(
       changes: rows({ machines: z.array(z.string()), lines: z.array(z.string()) }).describe(
         "what changes besides `from` and `to`, without secrets; machines with the same lines are grouped",
       ),
+      workloads: z.array(z.string()).exactOptional().describe("which workloads the drains stop or ask about, as display text"),
     })
     .describe("the plan and the progress of a rollout, as every interface shows them"),
 );

@@ -8,11 +8,12 @@ import {
   isFinished,
   type Json,
   journalSubject,
+  memoize,
   type OutcomeCode,
   outcomeOfEnd,
   type RunStatus,
+  type RunSummary,
   type Runs,
-  readJournal,
   runIdOf,
   runOfSource,
   sourceOfRun,
@@ -37,6 +38,8 @@ export interface ChildRuns {
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
+  /** The event that started an open run. */
+  eventOf(run: string): Promise<RunSummary["event"] | undefined>;
   /** Whether a run for this event is cancelled when its parent stops waiting for it. */
   endsWithTimeout(event: EventDefinition): boolean;
   /** The guard that holds a run back now. */
@@ -62,6 +65,24 @@ export interface Ended {
   readonly reason: string;
 }
 
+const aboutApprovals: readonly Entry["is"][] = ["asked", "decided", "interrupted", "restarted", "finished"];
+const maxRememberedParents = 16;
+
+/**
+ * Reads the entries of a journal that decide which approvals are valid. A parent's journal grows with each child, and each child asks, so
+ * only the new entries are fetched.
+ */
+function createApprovalReader({ log }: EventStore): (subject: string) => Promise<readonly Entry[]> {
+  const memoryOf = memoize((): { after: number; entries: readonly Entry[] } => ({ after: 0, entries: [] }), maxRememberedParents);
+  return async (subject) => {
+    const memory = memoryOf(subject);
+    const { after, entries: known } = memory;
+    const records = await log.read("journal", subject, { after });
+    const added = records.map(({ data }) => data as unknown as Entry).filter(({ is }) => aboutApprovals.includes(is));
+    return Object.assign(memory, { after: records.at(-1)?.seq ?? after, entries: [...known, ...added] }).entries;
+  };
+}
+
 /** @param functionOf the function that works on events of this type */
 export function createChildRuns(options: {
   site: string;
@@ -73,6 +94,7 @@ export function createChildRuns(options: {
   const { now, site, runs, store } = options;
   // A turn ends only with its run: quiet hours can stretch a rollout over months.
   const reservations = createReservations(store, Number.POSITIVE_INFINITY);
+  const readApprovals = createApprovalReader(store);
   const idOf: ChildRuns["idOf"] = (by, emitted, event) =>
     runIdOf(site, options.functionOf(event).id, sourceOfRun(site, by), stableId(by, emitted));
   return {
@@ -89,6 +111,7 @@ export function createChildRuns(options: {
       return { run, status: last.status, ...(code && { code }), reason: last.reason ?? last.status };
     },
     endsWithTimeout: (event) => traitsOf(options.functionOf(event)).ifParentTimesOut === "cancel",
+    eventOf: async (run) => (await runs.unfinished(run))?.event,
     heldBy: async (run) => (await runs.unfinished(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
     async agreed({ source, id }, given) {
@@ -96,9 +119,9 @@ export function createChildRuns(options: {
       if (by === undefined || id !== stableId(by, given.emitted)) return undefined;
       const summary = await runs.unfinished(by);
       if (summary?.function !== given.function) return undefined;
-      const journal = await readJournal(store, summary.subject);
-      if (isFinished(journal.entries)) return undefined;
-      const entries = withValidApprovals(journal.entries);
+      const journal = await readApprovals(summary.subject);
+      if (isFinished(journal)) return undefined;
+      const entries = withValidApprovals(journal);
       const decided = entries.find((entry) => entry.is === "decided" && entry.step === given.asked && entry.approved);
       if (decided?.is !== "decided") return undefined;
       const asked = entries.find((entry) => entry.is === "asked" && entry.step === given.asked && entry.digest === decided.digest);

@@ -1,24 +1,15 @@
-import type { BudgetRefusal, PodPreview } from "#adapters/cluster/port.ts";
+import { type DrainApprovals, holdsDrain, stableWorkload, workloadOf } from "#adapters/cluster/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import {
-  BusyError,
-  DeviceError,
-  explain,
-  isDecidedByPerson,
-  listed,
-  type Needless,
-  neverNeedless,
-  RefusedError,
-  resolvedIf,
-  type Step,
-  TerminalError,
-} from "#events";
+import { BusyError, DeviceError, type Duration, explain, listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports, PublicPorts } from "../define/define.ts";
+import { approvedWorkloads } from "../probes/rollout-workloads.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
+import { type Answers, askAboutDrain, type Drained, needsAnswer } from "./drain-questions.ts";
 import { cordon, orBackInService } from "./service.ts";
 import { prefixed } from "./steps.ts";
+import { removeOwnCordon } from "./uncordon.ts";
 
-type Serving = Pick<PublicPorts, "inventory" | "cluster" | "restrictions">;
+type Serving = Pick<PublicPorts, "inventory" | "cluster" | "restrictions"> & Partial<Pick<PublicPorts, "childRuns" | "history">>;
 type Switching = Serving & Pick<PublicPorts, "power">;
 
 /**
@@ -82,18 +73,9 @@ export async function cordonAndDrain(machine: string, step: Step, ports: Ports):
   await drain(machine, step, ports);
 }
 
-/** The result of a drain. `pods` names the pods that remain, and `left` has the same pods, each with the reason. */
-type Drained = {
-  readonly left: readonly string[];
-  readonly irreplaceable: readonly string[];
-  readonly evicted: number;
-  readonly pods?: readonly string[];
-  readonly budgets?: readonly BudgetRefusal[];
-};
-
 /** The first drain gives the pods ten minutes. Later drains are short, because each counts against the run's timeout. */
-const firstDrain = { deadlineMs: 600_000, timeout: "12m" } as const;
-const laterDrain = { deadlineMs: 120_000, timeout: "4m" } as const;
+const firstDrain = { deadlineMs: 600_000, timeout: "17m" } as const;
+const laterDrain = { deadlineMs: 120_000, timeout: "9m" } as const;
 /** A drain continues after this time even if volumes are still attached. Otherwise a broken storage driver would stop every rollout. */
 const detachMs = 60_000;
 
@@ -105,40 +87,44 @@ const mostFutileDrains = 5;
 
 /**
  * Drains a cordoned machine. An operator is asked about PodDisruptionBudgets that block evictions, and separately about pods that cannot be
- * moved. An approval request is withdrawn when its cause has ended or a pod can be evicted, and the machine is then drained again. While a
- * request is open, evictions are only dry runs, so that the guards check every real eviction. Returns the pods that remain, each with the
- * reason.
+ * moved. Pods that can run only on this machine keep running during that wait, and a further drain evicts them. An approval request is
+ * withdrawn when its cause has ended or a pod can be evicted, and the machine is then drained again. While a request is open, evictions are
+ * only dry runs, so that the guards check every real eviction. Returns the pods that remain, each with the reason.
  */
 export async function drain(machine: string, step: Step, ports: Serving): Promise<readonly string[]> {
-  const overridden = new Set<string>();
+  const answers: Answers = { budgets: new Set(), pods: new Set(), postponed: new Set() };
+  const readApprovals = async (): Promise<DrainApprovals> => ({
+    workloads: await approvedWorkloads(machine, step.self.run, ports),
+    pods: [...answers.pods],
+    budgets: [...answers.budgets],
+  });
+  // A port that was written for an earlier release cannot preview a drain.
+  const preview = async (signal: AbortSignal) => await ports.cluster.previewDrain?.(machine, signal, await readApprovals());
   let fewest = Number.POSITIVE_INFINITY;
   let futile = 0;
   for (let round = 1; ; round += 1) {
     const roundStep = round === 1 ? step : prefixed(step, `drain ${round}: `);
-    const report = await evict(machine, round === 1 ? firstDrain : laterDrain, roundStep, ports);
+    const report = await evict(machine, { ...(round === 1 ? firstDrain : laterDrain), readApprovals }, roundStep, ports);
     futile = report.left.length < fewest ? 0 : futile + 1;
     fewest = Math.min(fewest, report.left.length);
-    const holdUp = { machine, report, retries: futile < mostFutileDrains };
-    const isAgreed = await orBackInService(machine, step, ports, async () => {
-      const { budgets = [] } = report;
-      // The more serious approval request comes first, so that no operator approves it out of habit.
-      if (budgets.some(({ pod }) => !overridden.has(pod)) && !(await askAboutBudgets(holdUp, roundStep, ports))) return false;
-      for (const { pod } of budgets) overridden.add(pod);
-      return await askAboutPods(holdUp, roundStep, ports);
-    });
-    if (isAgreed) return report.left;
+    const down = needsAnswer(report, answers) ? report.down : undefined;
+    const areBack = down && (await restartPinnedPods(machine, down, prefixed(roundStep, "for the wait: "), ports));
+    const holdUp = { machine, report, answers, preview, retries: futile < mostFutileDrains, down: areBack ? undefined : down };
+    const isAgreed = await orBackInService(machine, step, ports, () => askAboutDrain(holdUp, roundStep, ports));
+    if (isAgreed && !report.postponed && !down) return report.left;
   }
 }
 
-function evict(
-  machine: string,
-  { deadlineMs, timeout }: typeof firstDrain | typeof laterDrain,
-  step: Step,
-  ports: Serving,
-): Promise<Drained> {
+interface Round {
+  readonly deadlineMs: number;
+  readonly timeout: Duration;
+  readApprovals(): Promise<DrainApprovals>;
+}
+
+function evict(machine: string, { deadlineMs, readApprovals, timeout }: Round, step: Step, ports: Serving): Promise<Drained> {
   const work = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>): Promise<Drained> => {
-    const report = await ports.cluster.drain(machine, { deadlineMs, detachMs, onBlocked }, signal);
-    const { budgets, evicted, irreplaceable, left, undecided } = report;
+    const report = await ports.cluster.drain(machine, { deadlineMs, detachMs, onBlocked, approved: await readApprovals() }, signal);
+    const { budgets, down, evicted, irreplaceable, left, postponed, undecided } = report;
     // An operator cannot be asked about a pod until the API has checked its disruption budget. This error makes the step wait for the API,
     // and drain again.
     if (undecided) {
@@ -155,58 +141,28 @@ function evict(
       evicted: evicted.length,
       ...(left.length > 0 && { pods: left.map(({ pod }) => pod) }),
       ...(budgets && { budgets }),
+      ...(postponed && { postponed }),
+      ...(down && left.length > 0 && { down }),
     };
   };
   return step.run("drain", work, { timeout, attempts: 2, guarded: true, planned: { left: [], irreplaceable: [], evicted: 0 } });
 }
 
-/** How a message names a PodDisruptionBudget that blocks an eviction. */
-export const budgetName = ({ budget }: BudgetRefusal): string => (budget ? `the PodDisruptionBudget ${budget}` : "a PodDisruptionBudget");
-
-/** A drain that has left pods. */
-interface HoldUp {
-  readonly machine: string;
-  readonly report: Drained;
-  /** Whether the machine may be drained once more. */
-  readonly retries: boolean;
-}
-
-/** Withdraws an approval request when none of the pods that caused it still blocks the drain, or when a remaining pod can be evicted. */
-function unlessHeldUpBy(isReason: (preview: PodPreview) => boolean, { machine, report, retries }: HoldUp, { cluster }: Serving): Needless {
-  if (!retries) return neverNeedless;
-  return resolvedIf(async (signal) => {
-    // A port that was written for an earlier release cannot preview a drain.
-    const now = await cluster.previewDrain?.(machine, signal);
-    if (!now) return false;
-    return !now.some(isReason) || now.some(({ is, pod }) => is === "evictable" && report.pods?.includes(pod));
-  });
-}
-
-/** Returns false if the approval request was withdrawn. */
-async function askAboutBudgets(holdUp: HoldUp, step: Step, ports: Serving): Promise<boolean> {
-  const { machine, report } = holdUp;
-  const { budgets = [] } = report;
-  const refusals = [...Map.groupBy(budgets, (one) => `${budgetName(one)} protects ${one.protects}`)].map(
-    ([what, same]) => `${what}, and blocks the eviction of ${listed(same.map(({ pod }) => pod))}`,
-  );
-  const ask = `Taking ${machine} down risks an outage or data loss: ${refusals.join("; ")}. Override the budget?`;
-  const stops = budgets.map(({ pod }) => pod);
-  const needless = unlessHeldUpBy(({ is, pod }) => is !== "stays" && stops.includes(pod), holdUp, ports);
-  const { by } = await step.approve("break a disruption budget", { ask, plan: { machine, budgets, stops }, within: "4h", needless });
-  return isDecidedByPerson({ who: by });
-}
-
-/** Returns false if the approval request was withdrawn. */
-async function askAboutPods(holdUp: HoldUp, step: Step, ports: Serving): Promise<boolean> {
-  const { machine, report } = holdUp;
-  const { budgets = [], irreplaceable, pods = [] } = report;
-  const isAsked = (pod = "") => irreplaceable.includes(pod) || !budgets.some((one) => one.pod === pod);
-  const left = report.left.filter((_, at) => isAsked(pods[at]));
-  if (left.length === 0) return true;
-  const ask = `${machine} still runs: ${left.join("; ")}. Stop them and continue?`;
-  const stops = pods.filter(isAsked);
-  const plan = { machine, left, stops, ...(irreplaceable.length > 0 && { settles: { pet: irreplaceable } }) };
-  const needless = unlessHeldUpBy(({ pod }) => stops.includes(pod), holdUp, ports);
-  const { by } = await step.approve("go on with these pods", { ask, plan, within: "4h", needless });
-  return isDecidedByPerson({ who: by });
+/**
+ * Starts the pinned pods again that a drain has evicted before it got stuck, and returns whether they are back. The Node is uncordoned only
+ * until they are scheduled, because CloudNativePG and Longhorn release their budgets only on a cordoned Node.
+ */
+async function restartPinnedPods(machine: string, workloads: readonly string[], step: Step, ports: Serving): Promise<boolean> {
+  // An inherited cordon may keep pods off a broken machine.
+  if (step.self.marks.includes("cordon")) return false;
+  const areBack = async (signal: AbortSignal): Promise<boolean> => {
+    const pods = (await ports.cluster.pods(machine, signal)).filter((pod) => holdsDrain(pod) && !pod.deleting);
+    return workloads.every((workload) => pods.some((pod) => stableWorkload(workloadOf(pod)) === workload));
+  };
+  await removeOwnCordon(machine, step, ports);
+  // A workload may have had other pods here, so give the scheduler its longest backoff in any case.
+  await step.sleep("Wait for the scheduler", "10s");
+  const isDone = await step.until("Wait for the pinned pods", areBack, { every: "2s", within: "2m" });
+  await cordon(machine, step, ports);
+  return isDone === true;
 }

@@ -1,4 +1,4 @@
-import { hasEnded, type NodeView, type PodView } from "#adapters/cluster/port.ts";
+import { holdsDrain, type NodeView, type PodView, podName } from "#adapters/cluster/port.ts";
 import {
   type Act,
   type ActOutcome,
@@ -75,9 +75,9 @@ export async function podsSinceDrain(machine: string, step: Step, { cluster }: P
   const againstBudget = stoppedBy(plans.filter((plan) => "budgets" in plan));
   // A pod that belongs to this machine is recreated under the same name. An approval to stop the terminating pod does not cover the
   // disruption budget of its replacement.
-  const isAgreed = (pod: PodView) => (pod.ofMachine && !pod.deleting ? againstBudget : agreed).has(`${pod.namespace}/${pod.name}`);
+  const isAgreed = (pod: PodView) => (pod.ofMachine && !pod.deleting ? againstBudget : agreed).has(podName(pod));
   const pods = await cluster.pods(machine, signal);
-  return pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !isAgreed(pod));
+  return pods.filter((pod) => holdsDrain(pod) && !isAgreed(pod));
 }
 
 /** The timeout for reading the cluster immediately before an action is sent. */

@@ -62,7 +62,7 @@ export async function agreeToChanges(
   const covered = await step.read("see what its rollout has listed", async () => {
     const plan = await childRuns.agreed(event, {
       function: "rollout",
-      asked: "agree to the order",
+      asked: subjects.rollout.approvalStep,
       emitted: subjects.rollout.childStep(machine),
     });
     return (plan as RolloutPlan | undefined)?.changes?.find(({ machines }) => machines.includes(machine))?.lines ?? [];

@@ -69,6 +69,7 @@ export const serviceTitles: TitleTable = {
   },
   variants: {
     "drain {number}: {step}": "$2 (attempt $1)",
+    "for the wait: {step}": "$1 (before the approval request)",
     "unverified change: {step}": "$1 (for the unfinished change)",
     "after the uncordon: {step}": "$1 (after the uncordon)",
     "after the rejection: {step}": "$1 (after the rejected request)",

@@ -74,7 +74,7 @@ test("a drain that a PodDisruptionBudget blocks names the budget and asks, and n
   const run = await rig.say("power-off-requested", { machine: "gpu-02" });
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   expect((await rig.summary(run))?.reason).toBe(
-    "Taking gpu-02 down risks an outage or data loss: the PodDisruptionBudget shop/db-pdb protects the availability of StatefulSet/db, and blocks the eviction of shop/db-0. Override the budget?",
+    "Taking gpu-02 down risks an outage or data loss: the PodDisruptionBudget shop/db-pdb protects the availability of StatefulSet/db, and blocks the eviction of shop/db-0. The safest choice is to fix the cause, and the drain then continues by itself. Override the budget?",
   );
   expect(await rig.ended(run)).toBe("denied");
   expect(box.writes).toEqual([]);

@@ -20,7 +20,7 @@ const row = ({ from, machine, note, run, state, to }: RolloutRow) =>
   </tr>`;
 
 /** The plan and the progress of a rollout. A long table begins shortly before the first machine that is not done. */
-export function Rollout({ changes, rows, says }: RolloutTable): View {
+export function Rollout({ changes, rows, says, workloads = [] }: RolloutTable): View {
   const [all, setAll] = useState(rows.length <= 30);
   const first = Math.max(0, rows.findIndex(({ state }) => state !== "done") - 3);
   const change = ({ lines, machines }: RolloutTable["changes"][number]) =>
@@ -32,5 +32,6 @@ export function Rollout({ changes, rows, says }: RolloutTable): View {
       <tbody>${(all ? rows : rows.slice(first, first + 30)).map(row)}</tbody>
     </table></div>
     ${changes.map(change)}
+    ${workloads.map((line) => html`<p class="small">${line}</p>`)}
   </div>`;
 }

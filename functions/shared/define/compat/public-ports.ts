@@ -54,7 +54,7 @@ export interface ExtendedPorts {
     | "kubernetesPatch">;
   readonly storage: Optional<Storage, "lostWithNode" | "removalEffects" | "devices" | "wipeWarning">;
   readonly kubeconfig: Optional<Kubeconfig, "isMissing">;
-  readonly childRuns: Optional<ChildRuns, "endsWithTimeout">;
+  readonly childRuns: Optional<ChildRuns, "endsWithTimeout" | "eventOf">;
   readonly shed: Optional<Shed, "whyNoColdStart">;
   readonly drills: Optional<Drills, "failForceOff">;
   readonly restrictions: PublicRestrictions;

@@ -1,5 +1,6 @@
 import { configApplyRequested, type EventDefinition, firmwareUpdateRequested, listed, upgradeRequested } from "#events";
 import type { MaxUnavailable, Policy } from "../policy.ts";
+import type { RolloutWorkloads } from "./rollout-workloads.ts";
 import type { Placed } from "./waves.ts";
 
 /** One machine that a rollout will change. */
@@ -28,6 +29,8 @@ export type RolloutPlan = {
   readonly maxUnavailable?: { readonly [pool: string]: number };
   /** Set if a machine whose reboot hangs is power-cycled once. The approval request mentions this. */
   readonly cycleIfHung?: true;
+  /** Absent if the drains only move pods. */
+  readonly workloads?: RolloutWorkloads;
   /** The sleeping machines in `order`. Absent if there are none. */
   readonly asleep?: readonly string[];
   /** The machines that already run the target. */
@@ -47,6 +50,8 @@ export interface Subject {
   readonly is: "upgrade" | "configuration" | "firmware";
   /** The step that makes the plan. */
   readonly planStep: string;
+  /** The step in which an operator approves the plan. */
+  readonly approvalStep: string;
   /** The name of the step that starts the child run for one machine. The step emits `event`. */
   childStep(machine: string): string;
   readonly event: EventDefinition;
@@ -59,6 +64,7 @@ export const subjects = {
   rollout: {
     is: "upgrade",
     planStep: "who is to be upgraded",
+    approvalStep: "agree to the order",
     childStep: (machine) => `upgrade ${machine}`,
     event: upgradeRequested as EventDefinition,
     done: "upgraded",
@@ -66,6 +72,7 @@ export const subjects = {
   "config-rollout": {
     is: "configuration",
     planStep: "whose configuration differs",
+    approvalStep: "agree to the differences",
     childStep: (machine) => `configure ${machine}`,
     event: configApplyRequested as EventDefinition,
     done: "configured",
@@ -73,6 +80,7 @@ export const subjects = {
   "firmware-rollout": {
     is: "firmware",
     planStep: "whose firmware differs",
+    approvalStep: "approve the changes",
     childStep: (machine) => `update ${machine}`,
     event: firmwareUpdateRequested as EventDefinition,
     done: "updated",

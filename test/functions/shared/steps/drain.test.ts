@@ -73,7 +73,11 @@ test("a power-off that leaves a terminating pod asks first, and its result names
   const box = rig.world.machine("gpu-01");
   box.pods = [{ name: "db-0", owner: "StatefulSet/db", terminating: true }];
   const run = await rig.say("power-off-requested", { machine: "gpu-01" });
-  await shows(rig, run, "default/db-0 (still terminating). Stop them and continue?");
+  await shows(
+    rig,
+    run,
+    "default/db-0 (still terminating). If you move or end these pods, the drain continues by itself. Stop them and continue?",
+  );
   expect(box.power()).toBe("on");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
