@@ -10,7 +10,10 @@ const namesOf = (pods: readonly PodView[]): string => listed(pods.map(podName));
 function drainText(pods: readonly PodView[]): string {
   const affected = pods.filter(holdsDrain);
   const { evicted, kept } = Object.groupBy(affected, (pod) => (isKept(pod) ? "kept" : "evicted"));
-  return [evicted ? `evict ${namesOf(evicted)}` : "no pods to evict", ...(kept ? [`cannot move ${namesOf(kept)}`] : [])].join("; ");
+  return [
+    evicted ? `evict ${namesOf(evicted)}` : "no pods to evict",
+    ...(kept ? [`cannot move ${namesOf(kept)}, so it asks before it stops them`] : []),
+  ].join("; ");
 }
 
 /** Adds the pod names to the drain step of a built-in function's plan. Planning does not execute that step, so the pods are read here. */

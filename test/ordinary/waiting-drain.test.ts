@@ -79,6 +79,6 @@ test.for(["fixed", "overridden"])("pinned pods restart for the wait if a budget 
     if (end === "fixed") apps.add(manager);
     else await rig.type(`lightsout approve ${run} --yes`);
     await rig.clock.sleep(11 * minutes);
-    expect([await nextQuestion(rig), apps.down(), apps.stops.zigbee, box.did.powerOn]).toEqual([undefined, [], 2, 1]);
+    expect([await nextQuestion(rig), apps.down(), apps.stops.zigbee, box.writes.at(-1)?.verb]).toEqual([undefined, [], 2, "power-on"]);
   }),
 );

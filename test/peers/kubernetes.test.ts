@@ -233,7 +233,13 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     await kube.call("POST", budgets, { metadata: metadata("keeps-it"), spec: { minAvailable: 1, selector } });
     await soon(() => kube.call("GET", `${budgets}/keeps-it`)).toHaveProperty("status.observedGeneration", 1);
 
-    const report = await cluster.drain("drained", { deadlineMs: 2000 });
+    // The dry runs for the pinned pods must report the budget, and evict none of them.
+    const approved = { workloads: [], pods: [], budgets: [] };
+    const waiting = await cluster.drain("drained", { deadlineMs: 1000, approved });
+    expect(waiting).toMatchObject({ postponed: ["default/instance-manager"], budgets: [{ budget: "default/keeps-it" }] });
+    expect(await left()).toEqual(["instance-manager", "last-replica"]);
+
+    const report = await cluster.drain("drained", { deadlineMs: 2000, approved: { ...approved, budgets: ["default/last-replica"] } });
     const ours = await left();
     await fill();
     const flags = ["--delete-emptydir-data", "--timeout=4s", "--cache-dir=", `--kubeconfig=${kube.adminKubeconfig}`];
@@ -249,7 +255,10 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     // The budget of a pod with a local volume is asked by a dry run, which must not evict it.
     expect(await cluster.drain("drained", { deadlineMs: 20_000 })).toMatchObject({ irreplaceable: ["default/data"] });
     expect(await left()).toEqual(["data"]);
-    for (const path of [`${pods}/data`, "/api/v1/persistentvolumes/data", "/api/v1/nodes/drained"]) await kube.call("DELETE", path);
+    expect((await cluster.podsByMachine()).get("drained")).toMatchObject([{ name: "data", isPinned: true }]);
+    await cluster.drain("drained", { deadlineMs: 20_000, approved: { ...approved, workloads: ["default/StatefulSet/data"] } });
+    expect(await left()).toEqual([]);
+    for (const path of ["/api/v1/persistentvolumes/data", "/api/v1/nodes/drained"]) await kube.call("DELETE", path);
   });
 
   test("a Node that GitOps has made again gets back our cordon and a person's taints", async () => {

@@ -89,7 +89,7 @@ test("keeps a pod that is marked as not safe to evict, as its plan says", async 
   api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
   api.addPod({ name: "web", node: "w1", annotations });
   const plan = await withDrainedPods({ function: "power-cycle", steps: [{ step: "drain", what: "" }] }, "m1", { cluster }, systemClock);
-  expect(plan.steps[0]?.says).toBe("no pods to evict; cannot move default/training, default/web");
+  expect(plan.steps[0]?.says).toBe("no pods to evict; cannot move default/training, default/web, so it asks before it stops them");
   expect(await cluster.drain("m1", { deadlineMs: enough })).toMatchObject({
     evicted: [],
     irreplaceable: ["default/training", "default/web"],
