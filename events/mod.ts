@@ -1,4 +1,4 @@
-export { byHand, manualStep } from "./attention/advice.ts";
+export { byHand, manualStep, releaseHold } from "./attention/advice.ts";
 export { orderInstead } from "./attention/command-instead.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";

@@ -1,4 +1,5 @@
 export { type Build, readBuild } from "./build.ts";
+export { ImageNotFoundError } from "./image-not-found.ts";
 export { type RollbackSources, talosRecord } from "./seen.ts";
 export type * from "./talos-facts.ts";
 export type * from "./talos-port.ts";

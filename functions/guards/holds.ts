@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, LedgerEntry, Settings } from "#events";
-import { isLeftHalfInstalled, personText, restartsMachine } from "#events";
+import { commandText, isLeftHalfInstalled, personText, releaseHold, restartsMachine } from "#events";
 import {
   byOperator,
   disrupts,
@@ -57,6 +57,9 @@ export function holdGuard(options: {
     async check(intent) {
       if (liftsTaint(intent)) return allow("it only removes a taint whose cause is over");
       const hold = await settings.holdOn(inventory.machine(intent.machine), now());
+      // An installation often follows the work for which the machine was held.
+      if (hold && intent.function.acts.includes("configure"))
+        return held(intent, `${holdText(hold)}. If that work is done, first run ${commandText(releaseHold(hold))}`);
       const reason = hold ? holdText(hold) : await annotated(intent);
       return reason === undefined ? allow("not held") : held(intent, reason);
     },

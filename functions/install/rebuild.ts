@@ -8,14 +8,14 @@ import { noteBootId } from "../shared/steps/service.ts";
 import { restoreIfAsleep } from "../shared/steps/sleeper.ts";
 import { takeSnapshot } from "../shared/steps/snapshot.ts";
 import { returnChecked } from "../shared/steps/uncordon-verified.ts";
-import { decommission, requireDispensable, requireRebuildable } from "./steps/decommission.ts";
+import { decommission, requireDispensable, requireRebuildable, takeOut } from "./steps/decommission.ts";
 import { withBootedCopy } from "./steps/followed.ts";
 import { installMachine, prepareBoot } from "./steps/install.ts";
 import { requireInstaller } from "./steps/rebuilt-system.ts";
-import { resetMachine } from "./steps/reset.ts";
+import { leaveEtcdFirst, resetMachine } from "./steps/reset.ts";
 import { agreeToWipe } from "./steps/wipe-question.ts";
 
-/** Wipe a machine and reinstall it as declared, or reset it if it has no BMC. Runs all checks first, and asks for approval of the disks to wipe. */
+/** Wipe a machine and reinstall it as declared, reset it if it has no BMC, or install its new boot disk. Runs all checks first, and asks for approval of the disks to wipe. */
 export default defineRunbook(
   {
     id: "rebuild",
@@ -44,8 +44,8 @@ export default defineRunbook(
     await step.read("its configuration is right", () => requireRebuildable(machine, ports));
     await requireRebuildJobs(machine, step, ports);
     const found = await agreeToWipe(machine, step, ports);
-    const { reset } = found.disks;
-    const way = reset ? { reset } : { profile: await prepareBoot(machine, true, step, ports, found.system) };
+    const { isNewDisk, reset } = found.disks;
+    const profile = reset || isNewDisk ? undefined : await prepareBoot(machine, true, step, ports, found.system);
     if (found.system && found.answers) await requireInstaller(machine, found.system, step, ports);
     await requireDispensable(machine, found, step, ports);
     const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
@@ -53,10 +53,14 @@ export default defineRunbook(
 
     const bootBefore = await noteBootId(machine, step, ports);
     await restoreIfAsleep(machine, step, ports);
-    if (way.reset) await resetMachine(machine, { found, reset: way.reset, snapshot }, step, ports);
-    else {
-      const checked = await decommission(machine, { found, profile: way.profile, snapshot }, step, ports);
-      await installMachine(machine, { is: "off", profile: way.profile, checked }, found.disks, step, ports);
+    if (reset) await resetMachine(machine, { found, reset, snapshot }, step, ports);
+    else if (profile) {
+      const checked = await decommission(machine, { found, profile, snapshot }, step, ports);
+      await installMachine(machine, { is: "off", profile, checked }, found.disks, step, ports);
+    } else {
+      const takenOut = await takeOut(machine, { found }, step, ports);
+      await leaveEtcdFirst(machine, takenOut, snapshot, step, ports);
+      await installMachine(machine, { is: "maintenance" }, found.disks, step, ports);
     }
     if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await proveJoined(machine, step, ports, bootBefore);

@@ -1,4 +1,4 @@
-import type { Talos } from "#adapters/os/port.ts";
+import { ImageNotFoundError, type Talos } from "#adapters/os/port.ts";
 import { UnsupportedError } from "#events";
 import { installBeside, minorOf, slotOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
@@ -14,7 +14,7 @@ export function createFakeUpgrades(context: TalosContext): Pick<Talos, Calls> {
   const requireSlot = (image: string) => {
     const slot = slotOf(image);
     if (slot) return slot;
-    throw fail("upgrade", "LO_TALOS_REFUSED", "none", `failed to pull ${image}: not found`);
+    throw new ImageNotFoundError(name, `failed to pull ${image}: not found`, "upgrade");
   };
   /** The installer's own check: the running version may be at most two minor versions older than the new one, or one newer. */
   const fits = (version: string) => minorOf(running()) >= minorOf(version) - 2 && minorOf(running()) <= minorOf(version) + 1;

@@ -7,6 +7,7 @@ import { clearNextStart } from "../shared/steps/boot.ts";
 import { checkBeforeChange, checkWhenDrained, type Proof } from "../shared/steps/checks.ts";
 import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { forfeitLeadership } from "../shared/steps/etcd.ts";
+import { pullInstaller } from "../shared/steps/pull.ts";
 import { untaint } from "../shared/steps/service.ts";
 import type { Taken } from "../shared/steps/snapshot.ts";
 import { failIfMisconfigured } from "../shared/steps/talos-health.ts";
@@ -94,7 +95,7 @@ function endWithoutUpgrade({ cold }: Request, version: string, step: Step): stri
 async function prepareWhileServing(machine: string, { target }: UpgradePlan, step: Step, ports: Ports): Promise<Preparation> {
   const expected = await checkBeforeChange(machine, step, ports);
   const pull = (signal: AbortSignal): Promise<string> => ports.talos.of(machine).pullImage(target.image, signal);
-  const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
+  const image = await pullInstaller(target.image, pull, step);
   const etcdSnapshot = await snapshotIfIndispensable(machine, step, ports);
   return { expected, image, etcdSnapshot };
 }

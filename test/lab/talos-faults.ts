@@ -15,6 +15,10 @@ export interface TalosFaults {
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec" | "no-runtime">;
   /** The installer of a first installation cannot be downloaded while this is set. */
   registryDown: boolean;
+  /** The HTTP status with which the registry answers the pulls of an installed machine. */
+  registryStatus: 200 | 403 | 404;
+  /** How long the download of an image takes. */
+  pullMs: number;
   /** A worker gets no certificate until it is installed, as behind a load balancer that does not forward port 50001. */
   closedWhileInstalling: boolean;
   /** The static pods that exit at every start, such as `kube-apiserver`, each with the line that it logs. */
@@ -44,6 +48,8 @@ export const createTalosFaults = (): TalosFaults => ({
   drainHangs: false,
   badVersions: new Map(),
   registryDown: false,
+  registryStatus: 200,
+  pullMs: 0,
   closedWhileInstalling: false,
   crashingPods: new Map(),
   installer: 0,

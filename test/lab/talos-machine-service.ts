@@ -128,8 +128,8 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       else if (loadedModules(os).some((name) => path === `/sys/module/${name}/initstate`)) yield data("live\n");
       else refuse(Code.NotFound, `stat ${path}: no such file or directory`);
     },
-    imagePull({ namespace, reference }) {
-      pullInto(scene, namespace, reference);
+    async imagePull({ namespace, reference }, { signal }) {
+      await Array.fromAsync(pullInto(scene, namespace, reference, signal));
       return { messages: [{}] };
     },
   };

@@ -8,11 +8,14 @@ import { logMachined } from "./talos-log.ts";
 import { refuse } from "./talos-rules.ts";
 import type { TalosSlot } from "./talos-storage.ts";
 
+const unresolved = (image: string, why: string) => `failed to pull image "${image}": failed to resolve reference "${image}": ${why}`;
+const notFound = (image: string) =>
+  new ConnectError(`error pulling image: 1 error(s) occurred:\n\t${unresolved(image, `${image}: not found`)}`, Code.NotFound);
+
 /** Pulls an installer image as a registry gives it; throws where there is none with this name. */
 export function pull(scene: LabScene, image: string): TalosSlot {
   const slot = installerSlot(image);
-  const why = `failed to pull image "${image}": failed to resolve reference "${image}": ${image}: not found`;
-  if (!slot) throw new ConnectError(`error pulling image: 1 error(s) occurred:\n\t${why}`, Code.NotFound);
+  if (!slot) throw notFound(image);
   scene.pulled.add(image);
   return slot;
 }
@@ -22,19 +25,33 @@ const digested = (image: string) => image.replace(/:[^:]+$/, `@sha256:${createHa
 
 const kubernetes = /^(?:registry\.k8s\.io\/kube-[a-z-]+|ghcr\.io\/siderolabs\/kubelet):v\d+\.\d+\.\d+\S*$/;
 
-/** Pulls whatever a registry has into the store of a namespace. */
-export function pullInto(scene: LabScene, namespace: number, image: string): void {
-  if (!kubernetes.test(image)) pull(scene, image);
-  else scene.pulled.add(`${namespace === 2 ? "cri" : "system"} ${image}`);
+/**
+ * Pulls an image into the store of a namespace, and yields its layers. As in Talos 1.13.9, the registry is not asked for a stored image,
+ * and a denied pull is retried without a response.
+ */
+export async function* pullInto(scene: LabScene, namespace: number, image: string, signal: AbortSignal): AsyncGenerator<string> {
+  const { clock, os, pulled } = scene;
+  const stored = kubernetes.test(image) ? `${namespace === 2 ? "cri" : "system"} ${image}` : image;
+  if (pulled.has(stored)) return;
+  if (os.faults.registryStatus === 403) {
+    const url = image.replace(/^([^/]+)\/(.+):(.+)$/, "https://$1/v2/$2/manifests/$3");
+    const error = unresolved(image, `unexpected status from HEAD request to ${url}: 403 Forbidden`);
+    os.host.kernelLog.write(`[talos] retrying error: ${error}`, "user");
+  }
+  while (os.faults.registryStatus === 403) await clock.sleep(5000, signal);
+  if (os.faults.registryStatus === 404 || !(kubernetes.test(image) || installerSlot(image))) throw notFound(image);
+  yield "c071c21375c9";
+  if (os.faults.pullMs > 0) await clock.sleep(os.faults.pullMs, signal);
+  pulled.add(stored);
 }
 
 export function imageService(scene: LabScene): ServiceImpl<typeof ImageService> {
   return {
-    async *pull({ imageRef, containerd }) {
+    async *pull({ imageRef, containerd }, { signal }) {
       if (containerd?.driver === 0 && containerd.namespace === 2)
         throw new ConnectError("unsupported containerd instance", Code.InvalidArgument);
-      pullInto(scene, containerd?.namespace ?? 0, imageRef);
-      yield { response: { case: "pullProgress", value: { layerId: "sha256:1" } } };
+      for await (const layerId of pullInto(scene, containerd?.namespace ?? 0, imageRef, signal))
+        yield { response: { case: "pullProgress", value: { layerId } } };
       yield { response: { case: "name", value: digested(imageRef) } };
     },
   };

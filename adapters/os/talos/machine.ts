@@ -32,13 +32,14 @@ import { createMaintenance } from "./maintenance.ts";
 import { readOrigin } from "./origin.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
 import { readPreviousKernelLog } from "./previous-boot.ts";
+import { pullImage } from "./pull.ts";
 import { followSequence } from "./sequence.ts";
 import { readServices } from "./services.ts";
 import { createSession } from "./session.ts";
 import { readStaticPods } from "./static-pods.ts";
 import type { Talosconfig } from "./talosconfig.ts";
 import { readUnfinishedInstall } from "./unfinished-install.ts";
-import { pullImage, upgrade } from "./upgrade.ts";
+import { upgrade } from "./upgrade.ts";
 import { readVersion } from "./versions.ts";
 
 /** Milliseconds. */
@@ -157,7 +158,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     bootstrap: (permit, { recover = false } = {}) => bootstrap(client, permit, recover),
     kubeconfig: (signal) => readKubeconfig(client, signal),
     etcd: createEtcd(client, timeouts.etcd, timeouts.long),
-    pullImage: (image, signal, into = "system") => pullImage(client, image, into, timeouts.long, signal),
+    pullImage: (image, signal, into = "system") => pullImage(client, clock, { image, into, timeoutMs: timeouts.long }, signal),
     upgrade: (permit, image, how = {}) => upgrade(client, permit, image, how, timeouts.long),
     rollback: (permit) => rollback(client, permit),
     maintenance: createMaintenance(clientOver(unconfigured), system),

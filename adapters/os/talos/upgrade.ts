@@ -1,46 +1,15 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Permit, UnsupportedError } from "#events";
-import type { ImageStore, UpgradeOptions, UpgradeReceipt } from "../port.ts";
+import type { UpgradeOptions, UpgradeReceipt } from "../port.ts";
 import { sent } from "./acts.ts";
 import { type Admitted, type Client, onlyMessage } from "./client.ts";
-import { ContainerDriver, ContainerdNamespace } from "./gen/common_pb.ts";
-import { ImageService, LifecycleService } from "./gen/image_pb.ts";
+import { LifecycleService } from "./gen/image_pb.ts";
 import { MachineService, UpgradeRequest_RebootMode } from "./gen/machine_pb.ts";
+import { storeOf } from "./pull.ts";
 import { readVersion, since } from "./versions.ts";
-
-const namespaces = { system: ContainerdNamespace.NS_SYSTEM, cri: ContainerdNamespace.NS_CRI } as const;
-
-/** On an installed machine, installer images must be in `system`. */
-const storeOf = (store: ImageStore) => ({ driver: ContainerDriver.CRI, namespace: namespaces[store] });
 
 /** Number of lines that are kept of the installer's output. */
 const lastLines = 20;
-
-/** Pulls with the image service from 1.13 on, and with the machine service before. Returns the image name for the upgrade. */
-export async function pullImage(
-  client: Client,
-  image: string,
-  into: ImageStore,
-  timeoutMs: number,
-  signal: AbortSignal | undefined,
-): Promise<string> {
-  const { tag } = await readVersion(client.ask, client.machine, signal);
-  const call = { operation: "image pull", timeoutMs, signal };
-  if (!since(tag, 13)) {
-    await client.ask(MachineService, call, async (calls, options) =>
-      onlyMessage(await calls.imagePull({ namespace: namespaces[into], reference: image }, options)),
-    );
-    return image;
-  }
-  return await client.ask(ImageService, call, async (calls, options) => {
-    let name = "";
-    for await (const { response } of calls.pull({ containerd: storeOf(into), imageRef: image }, options)) {
-      if (response.case === "name") name = response.value;
-    }
-    if (name === "") throw new ConnectError("the pull ended without the image's name", Code.Internal);
-    return name;
-  });
-}
 
 /** Installs with the lifecycle service from 1.13 on, and with the machine service before. */
 export async function upgrade(

@@ -1,4 +1,4 @@
-import { type ActOutcome, minuteMs, type Step } from "#events";
+import { type ActOutcome, answerOrReason, minuteMs, type Step } from "#events";
 import type { Ports } from "../../shared/define/define.ts";
 import { graceMsOf } from "../../shared/probes/watcher.ts";
 import { cordonLost } from "../../shared/steps/cordon-lost.ts";
@@ -13,7 +13,7 @@ const leastBootMs = 3 * minuteMs;
 
 /**
  * Cordons an unresponsive machine that has only Wake-on-LAN, and wakes it once. Its storage is not released. The machine is `down` if it
- * has not responded within its grace period, or if an operator has attested that it is off.
+ * has not responded within its grace period, if an operator has attested that it is off, or if it starts into maintenance mode.
  */
 export async function wakeLost(machine: string, run: Step, ports: Ports): Promise<"woken" | "back" | "down"> {
   const step = prefixed(run, "without a fence: ");
@@ -29,7 +29,7 @@ export async function wakeLost(machine: string, run: Step, ports: Ports): Promis
   if (!mayStart) {
     const look = async (signal: AbortSignal): Promise<"back" | "down" | null> => {
       if ((await nodeIfReachable(machine, ports, signal))?.ready === "true") return "back";
-      return (await isAttested()) ? "down" : null;
+      return (await isAttested()) || (await awaitsConfiguration(machine, ports, signal)) ? "down" : null;
     };
     const ask = wakeQuestion(machine);
     const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
@@ -42,6 +42,13 @@ export async function wakeLost(machine: string, run: Step, ports: Ports): Promis
   const wake = unlessNeedless(whyNot, { ...powerOn(machine, ports), settle: `${bootMs}ms`, within: "1m" });
   const { code, result } = await step.act("power on", wake, { attempts: 1 });
   return code === "not-needed" ? "down" : afterWake[result];
+}
+
+async function awaitsConfiguration(machine: string, { os, talos }: Ports, signal: AbortSignal): Promise<boolean> {
+  if (talos.absent || !os.hasAddress(machine)) return false;
+  // An unusable talosconfig must not end the recovery.
+  const presence = await answerOrReason(() => talos.of(machine).presence(signal));
+  return typeof presence !== "string" && presence.is === "maintenance";
 }
 
 const afterWake = { done: "woken", already: "back", "left-undone": "down" } as const satisfies Record<ActOutcome["result"], string>;

@@ -1,5 +1,5 @@
 // The previews of the runbooks that power one machine on or off.
-import { awaitsForceOff } from "../rules/journals.ts";
+import { awaitsForceOff, fieldsOf } from "../rules/journals.ts";
 import { hasBmcThatCuts } from "../rules/ladder.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import type { Preview } from "../rules/preview.ts";
@@ -38,11 +38,13 @@ export const previewRevive: Preview = (run) =>
     ending: run.member?.entry.want === "off" ? [] : backInService(run),
   });
 
-/** Without a BMC that can power it off, a machine is rebuilt by a reset of Talos. */
-export const previewRebuild: Preview = (run) =>
-  run.member && !hasBmcThatCuts(run.member.machine)
-    ? generalPreview(run, { except: bmcVerbs, words: { "os-reset": titleOf("wipe its partitions") } })
-    : generalPreview(run);
+/** A new boot disk is only configured. Otherwise, without a BMC that can power it off, a machine is rebuilt by a reset of Talos. */
+export const previewRebuild: Preview = (run) => {
+  const plans = run.journal.flatMap((entry) => (entry.is === "done" && fieldsOf(entry.result).disks) || []);
+  if (fieldsOf(plans.at(-1)).isNewDisk) return generalPreview(run, { drains: false, except: [...bmcVerbs, "os-reset"] });
+  if (!run.member || hasBmcThatCuts(run.member.machine)) return generalPreview(run);
+  return generalPreview(run, { except: bmcVerbs, words: { "os-reset": titleOf("wipe its partitions") } });
+};
 
 export const previewDrill: Preview = (run) => {
   const forceOff = run.member && isCutByOutlets(run.member.machine) ? "Turn off the outlets without a shutdown" : actWords["force-off"];

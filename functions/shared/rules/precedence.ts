@@ -101,6 +101,9 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   // A recovery needs the BMC that is being restarted.
   if (recoveries.includes(by.function) && waitsForRestartedBmc(holder)) return false;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
+  // A recovery can only wait for a machine that has no system.
+  if (by.function === "install" && recoveries.includes(holder.function))
+    return onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
   // Whatever the holder waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;

@@ -1,7 +1,9 @@
 // What prevents a failed rebuild, and what follows one.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { ImageNotFoundError } from "#adapters/os/port.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { cluster, endOf, inService, rebuilt, wasUntouched } from "../clusters.ts";
+import { question } from "../reload.ts";
 import { lost, rack, shows, startRig } from "../rig.ts";
 
 const machine = "gpu-02";
@@ -21,6 +23,30 @@ test("a machine that cannot pull its installer is not touched, unless it is powe
   await rig.ended(await rig.say("power-off-requested", { machine }));
   expect(await rebuilt(rig)).toMatchObject({ status: "ok" });
   await inService(rig);
+});
+
+test("a registry error that passes does not end an approved rebuild", async () => {
+  const rig = await cluster({ functions });
+  rig.box.system.faults.pullFails = "connection reset by peer";
+  const run = await rig.say("rebuild-requested", { machine });
+  expect(await question(rig, run)).toContain(
+    "It needs factory.talos.dev after the wipe, which is not checked if it has the installer cached",
+  );
+  await rig.answer(run, true);
+  await shows(rig, run, "connection reset by peer");
+  await rig.clock.sleep(5000);
+  rig.box.system.faults.pullFails = undefined;
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("a missing installer is refused at once, without the advice to skip the check", async () => {
+  const rig = await cluster({ functions });
+  const pullImage = vi.fn().mockRejectedValue(new ImageNotFoundError(machine, "not found"));
+  Object.assign(rig.world.ports.talos.of(machine), { pullImage });
+  const { reason, status } = await rebuilt(rig);
+  expect([status, reason, pullImage.mock.calls.length]).toEqual(["refused", expect.stringContaining("not found"), 1]);
+  expect(reason).not.toContain("power off");
+  wasUntouched(rig.box);
 });
 
 test.each([false, true])("a wiped machine is not power-cycled, and can be rebuilt again; released: %s", async (isReleased) => {

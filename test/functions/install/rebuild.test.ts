@@ -99,7 +99,7 @@ test("the question and the plan show what is wiped and what is kept: disks by se
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   const asked = (await rig.journal(run)).find((entry) => entry.is === "asked");
   expect(asked).toMatchObject({
-    ask: "Wipe gpu-02 (worker) and install Talos v1.13.9 on /dev/nvme0n1 (480 GB, serial S-gpu-02), contains gpt? Pods on it: ml/train-0, default/db-0 (pet).",
+    ask: "Wipe gpu-02 (worker) and install Talos v1.13.9 on /dev/nvme0n1 (480 GB, serial S-gpu-02), contains gpt? Pods on it: ml/train-0, default/db-0 (pet). It needs factory.talos.dev after the wipe, which is not checked if it has the installer cached.",
     plan: {
       machine: "gpu-02",
       version: "v1.13.9",

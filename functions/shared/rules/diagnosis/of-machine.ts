@@ -81,8 +81,7 @@ export const maintenance: Rule = (symptoms) =>
     summary: "Talos is in maintenance mode",
     evidence: [ofTalos("Talos has no configuration", symptoms)],
     remedy: hands,
-    hands:
-      "Check that its system disk is present and first in the boot order, and remove any installation media. A new or wiped machine needs its configuration",
+    hands: `If you have replaced or wiped its system disk, run lightsout rebuild ${shellWord(symptoms.machine.name)}. Otherwise check that the disk is connected and first in the boot order`,
   };
 
 /** Whether the machine has been down for so long since its last restart that the outage must have another cause. */
