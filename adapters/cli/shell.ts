@@ -3,6 +3,7 @@ import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import type { Drive, Recording, RecordingOptions } from "#adapters/power/port.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
+import type { ConfigChoice, ConfigRequest } from "./config-hooks.ts";
 import type { Exit } from "./failure.ts";
 import type { Line } from "./layout.ts";
 import type { LogLevel } from "./log-levels.ts";
@@ -17,6 +18,8 @@ import type { AddedToken, TokenEntry } from "./token-hooks.ts";
 export interface CliHooks {
   /** Runs Lightsout until it is told to stop. `accept` is the id of a file that is accepted although it lacks machines. */
   serve(options: { readonly config: string; readonly accept?: string; readonly logLevel?: LogLevel }): Promise<void>;
+  /** Decides which configuration and store a command uses. `undefined` means the named file, or else `lightsout.yaml`. */
+  chooseConfig?(request: ConfigRequest): Promise<ConfigChoice | undefined>;
   /** The JSON Schema of `lightsout.yaml`. */
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */

@@ -1,11 +1,11 @@
+import type { ConfigChoice } from "./config-hooks.ts";
 import type { Login } from "./logins.ts";
 
 export interface BackupOptions {
   readonly file: string;
-  /** Default: `lightsout.yaml`, if there is one and no Lightsout is named. */
+  /** Without a configuration, the Lightsout of `target` makes the backup. */
   readonly config?: string | undefined;
-  /** Whether `--url` or `--site` names a Lightsout. */
-  readonly isRemote: boolean;
+  readonly denied?: ConfigChoice["denied"];
   /** The value of `--token`. */
   readonly token?: string | undefined;
   /** The Lightsout that other commands ask. */
@@ -18,7 +18,6 @@ interface Transferred {
   /** When the backup was made. ISO 8601. */
   readonly at: string;
   readonly records: number;
-  readonly warnings?: readonly string[];
 }
 
 export interface BackupResult extends Transferred {
@@ -33,6 +32,8 @@ export interface RestoreOptions {
   readonly config: string;
   /** A person says that the Lightsout of the backup is stopped. */
   readonly stopped: boolean;
+  /** Called once the backup is open, so that the service's user owns the new store. */
+  readonly dropRoot?: ConfigChoice["dropRoot"];
 }
 
 export interface RestoreResult extends Transferred {

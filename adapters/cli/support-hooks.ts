@@ -1,3 +1,5 @@
+import type { ConfigChoice } from "./config-hooks.ts";
+
 /** What goes into a support bundle. */
 export interface SupportOptions {
   readonly config: string;
@@ -8,6 +10,8 @@ export interface SupportOptions {
   readonly log?: string;
   /** Whether to run the checks of `doctor`, which contact the devices. */
   readonly doctor: boolean;
+  /** Called before the checks of `doctor`, which run the site's functions. */
+  readonly dropRoot?: ConfigChoice["dropRoot"];
   readonly version: string | undefined;
   /** Reads from the running server. */
   get<Answer>(path: string): Promise<Answer>;

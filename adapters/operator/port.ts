@@ -191,6 +191,8 @@ export interface DeclaredApi {
   notChecked?(): readonly NotChecked[];
   /** Why the newest `lightsout.yaml` is not in force; `undefined` if it is. */
   refused(): string | undefined;
+  /** The path of `lightsout.yaml`, if the configuration comes from a file. */
+  readonly file?: string | undefined;
   /** The id of a new machine list that lacks many known machines, and waits for a person to accept it. */
   unaccepted(): string | undefined;
   /** The differences between what a machine runs and what is declared, one per line. Asks the machine. */

@@ -208,8 +208,15 @@ function isPrivateGroup(gid: number, uid: number, { groups, users }: Accounts): 
   return inside.length > 0 || (gid === uid && !users.some((user) => user.uid === uid));
 }
 
+let checkedUid: number | undefined;
+
+/** Makes all later checks trust this user instead of the user of this process. Root needs that to load the service's configuration. */
+export function checkAccessFor(uid: number): void {
+  checkedUid = uid;
+}
+
 function thisHost(): Host | undefined {
-  const uid = process.geteuid?.();
+  const uid = checkedUid ?? process.geteuid?.();
   return uid === undefined ? undefined : { uid, accounts };
 }
 

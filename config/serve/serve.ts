@@ -50,6 +50,7 @@ async function serveUntilStopped(options: ServeOptions): Promise<void> {
       hint: "Create one with lightsout init, or specify another file with --config. To try Lightsout on simulated machines: lightsout demo",
     });
   }
+  const file = resolve(options.config);
   const resolver = openResolver(options.config, process.env);
   installResolver(resolver);
   const stopping = stopSignal();
@@ -61,7 +62,7 @@ async function serveUntilStopped(options: ServeOptions): Promise<void> {
   const reload = async (why: string) => (await watching.promise).reload(why);
   const start = async (crashes?: Crashes): Promise<Serving> => {
     const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-    return startServing(first, { log, listen, drills: true, choose, reload, crashes, resolver, childStartWaitMs });
+    return startServing(first, { file, log, listen, drills: true, choose, reload, crashes, resolver, childStartWaitMs });
   };
   const stop = new AbortController();
   void stopping.then(() => stop.abort());
@@ -71,6 +72,7 @@ async function serveUntilStopped(options: ServeOptions): Promise<void> {
   const stopFollowing = watchConfig(options.config, serving, { log, read });
   watching.resolve(stopFollowing);
   printAddress(serving.lightsout, out);
+  out(`Its configuration is ${file}`);
   void printTrust(serving.lightsout, out)
     .then(() => printFirstSteps(serving.lightsout, out))
     .catch((error) => out(`Cannot list the machines: ${explain(error)}`));

@@ -10,7 +10,6 @@ import {
   type RuntimeLog,
   systemClock,
 } from "#events";
-import { storeWarnings } from "../commands/service/other-store.ts";
 import { judgeMissing, lastInventory, machinesMissing, namesIn } from "../last-inventory.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { lockoutWarnings } from "../lockout.ts";
@@ -31,8 +30,7 @@ export function loadForStart(
   const { accept, log, ...from } = options;
   const { broken, loaded } = loadAny(file, from);
   const { config, inventory } = loaded;
-  const { warnings = [] } = storeWarnings(config, from.env);
-  for (const warning of [...warningsOf(loaded), ...warnings]) log.note("warn", warning);
+  for (const warning of warningsOf(loaded)) log.note("warn", warning);
   return {
     first: config,
     async choose(store) {

@@ -64,7 +64,7 @@ export function watchConfig(
       const ofFunctions = [...loadWarnings(specs), ...new Set(specs.flatMap((spec) => spec.whyUnavailable?.() ?? []))];
       const warnings = [...warningsOf(loaded), ...ofFunctions, ...apiChanges(before, serving.lightsout)];
       for (const warning of warnings) log.note("warn", warning);
-      return { changes, warnings, sharedStore: config.store.kind === "nats" };
+      return { file: loaded.file, changes, warnings, sharedStore: config.store.kind === "nats" };
     } catch (error) {
       const code = error instanceof LightsoutError ? error.code : undefined;
       if (code === tooEarly) again = setTimeout(() => queue("tried again"), 10 * everyMs).unref();

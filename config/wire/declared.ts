@@ -19,6 +19,7 @@ export function createDeclared(options: {
   unknown?: UnknownMachines | undefined;
   /** Why a newer configuration is not in use. */
   refused: () => RefusedConfig | undefined;
+  file?: string | undefined;
 }): Pick<OperatorApi, "configs" | "netboot" | "snapshots"> {
   const { arms, config, ports, refused, unknown } = options;
   const { configs, inventory, snapshots, talos } = ports;
@@ -58,6 +59,7 @@ export function createDeclared(options: {
         });
         return [...byReason].map(([why, some]) => ({ what: "the machine configuration", why, machines: some.map(({ name }) => name) }));
       },
+      file: options.file,
       refused: () => refused()?.why,
       unaccepted: () => refused()?.accept,
       async diff(machine) {

@@ -3,6 +3,7 @@ import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import { listed } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
+import { useConfig } from "../config-choice.ts";
 import { type Exit, Failure } from "../failure.ts";
 import { asIs, withHashes } from "../layout.ts";
 import { addSendOptions, type SendOptions, send } from "../orders.ts";
@@ -38,9 +39,10 @@ export function configCommand(program: Command, shell: Shell): void {
     .option("--config <file>", "check this file offline instead, without a server or secrets, for example in a pull request")
     .action(
       shell.action(async (machine: string | undefined, { config: file }: { config?: string }) => {
+        await useConfig(shell, { given: file, use: file === undefined ? "api" : "file" });
         if (file !== undefined) return checkFile(shell, file, machine);
         const query = machine === undefined ? "" : `?machine=${segment(readMachine(machine))}`;
-        const answer = await shell.client.get<{ refused?: string; machines: MachineProblems[]; notChecked?: NotChecked[] }>(
+        const answer = await shell.client.get<{ file?: string; refused?: string; machines: MachineProblems[]; notChecked?: NotChecked[] }>(
           `/v1/config/check${query}`,
         );
         const { machines, notChecked = [], refused } = answer;
@@ -50,6 +52,7 @@ export function configCommand(program: Command, shell: Shell): void {
             ? ["No machine has a declared configuration: add talos to lightsout.yaml"]
             : machines.flatMap(problemLines).map(withHashes)),
           ...notCheckedLines(notChecked),
+          ...(answer.file === undefined ? [] : [`Checked the server's configuration, ${answer.file}`]),
         ]);
         const wrong = refused !== undefined || machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
         return wrong ? "failed" : "ok";
@@ -103,6 +106,7 @@ function addCopy(parent: Command, shell: Shell): void {
     .action(
       shell.action(async (folder: string, { config }: { config: string }) => {
         if (!shell.hooks.copyConfig) throw new Failure("failed", "This program cannot copy files", { hint: "Use the lightsout command" });
+        await useConfig(shell, { given: config, use: "file" });
         const copy = await shell.hooks.copyConfig({ config, folder });
         shell.show(copy, () => [
           `Written to ${folder}: ${listed(copy.files)}`,

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { counted } from "#plain";
+import { findConfig, siteDefault, useConfig } from "../config-choice.ts";
+import type { Advice } from "../config-hooks.ts";
 import { withHashes } from "../layout.ts";
 import { recordBmc } from "../record.ts";
 import type { GroupOptions } from "../scope.ts";
@@ -15,17 +17,33 @@ export function doctorCommand(program: Command, shell: Shell): void {
     .option("--pool <pool>", "check only the machines of this pool")
     .option("--rack <rack>", "check only the machines in this rack")
     .option("--record <file>", "instead of checking, record the responses of one machine's Redfish BMC, with private data removed")
-    .option("--config <file>", "the configuration", "lightsout.yaml")
+    .option("--config <file>", `the configuration ${siteDefault}`)
     .action(
-      shell.action(async (machines: readonly string[], { record, ...given }: GroupOptions & { config: string; record?: string }) => {
-        if (record !== undefined) return recordBmc(shell, machines, record, given);
-        const checks = await shell.hooks.doctor({ ...given, machines });
-        const ok = checks.every(({ result }) => result !== "failure");
-        shell.show({ ok, checks }, () => [...groups(checks).map(withHashes), "", summary(checks)]);
-        return ok ? "ok" : "failed";
-      }),
+      shell.action(
+        async (machines: readonly string[], { config, record, ...group }: GroupOptions & { config?: string; record?: string }) => {
+          const request = { given: config, use: "site" } as const;
+          if (record !== undefined) return recordBmc(shell, machines, record, { ...group, config: (await useConfig(shell, request)).file });
+          const { denied, dropRoot, file, warnings } = await findConfig(shell, request);
+          dropRoot?.();
+          const checks = [
+            ...warnings.map((warning) => serviceCheck("warning", warning)),
+            ...(denied ? [serviceCheck("failure", denied)] : await shell.hooks.doctor({ ...group, config: file, machines })),
+          ];
+          const ok = checks.every(({ result }) => result !== "failure");
+          shell.show({ ok, checks }, () => [...groups(checks).map(withHashes), "", summary(checks)]);
+          return ok ? "ok" : "failed";
+        },
+      ),
     );
 }
+
+const serviceCheck = (result: Check["result"], { fix, message }: Advice): Check => ({
+  subject: "configuration",
+  name: "service",
+  result,
+  seen: message,
+  todo: fix,
+});
 
 const marks = { ok: ["green", "✔"], warning: ["yellow", "!"], failure: ["red", "✘"] } as const;
 

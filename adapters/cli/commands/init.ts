@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { listed, shellWord } from "#plain";
+import { denial, findConfig, printWarnings } from "../config-choice.ts";
 import { Failure } from "../failure.ts";
 import { withHashes } from "../layout.ts";
 import type { InitCluster, InitInstall, InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
@@ -56,6 +57,9 @@ export function initCommand(program: Command, shell: Shell): void {
       shell.action(async (addresses: readonly string[], flags: Flags) => {
         checkFlags(addresses, flags);
         const { port, ...told } = flags;
+        const forService = "To change the service's configuration, repeat the command with sudo and --out /etc/lightsout/lightsout.yaml";
+        const choice = await findConfig(shell, { given: flags.out, use: "site", forService });
+        if (choice.denied) throw denial(choice.denied);
         const made = await shell.hooks.init({
           ...told,
           addresses,
@@ -76,6 +80,8 @@ export function initCommand(program: Command, shell: Shell): void {
               ]
           ).map(withHashes),
         );
+        // The warning comes last, because it would scroll away during the questions.
+        printWarnings(shell, choice);
         return left.some(({ error }) => error !== undefined) || cluster?.account === "failed" ? "failed" : "ok";
       }),
     );
@@ -208,10 +214,9 @@ function firstRecoveryLines({ observes }: InitResult): string[] {
   if (!observes) return [];
   return [
     "Once Lightsout is running, turn on automatic recovery for one machine:",
-    "  lightsout trust <machine> ask",
+    "  lightsout trust <machine> auto",
     "  lightsout drill <machine>",
     "  lightsout approve <machine>",
-    "  lightsout trust <machine> auto",
   ];
 }
 

@@ -4,6 +4,7 @@ import { shellWord } from "#plain";
 import { orFileError } from "../../files/error.ts";
 import { readTextSync } from "../../files/read.ts";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
+import { siteDefault, useConfig } from "../config-choice.ts";
 import { Failure } from "../failure.ts";
 import { asIs, table } from "../layout.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
@@ -16,7 +17,7 @@ interface Options {
   readonly name?: string;
   readonly browser?: true;
   readonly as?: string;
-  readonly config: string;
+  readonly config?: string;
 }
 
 interface Whoami {
@@ -38,7 +39,7 @@ export function loginCommands(program: Command, shell: Shell): void {
     .option("--name <name>", "a name for this login (default: the site's name)")
     .option("--browser", "print a one-time link and a QR code that log a browser in")
     .option("--as <person>", "with --browser: log in a user listed in people; run as root or Lightsout's user on the server")
-    .option("--config <file>", "with --as: the configuration", "lightsout.yaml")
+    .option("--config <file>", `with --as: the configuration ${siteDefault}`)
     .action(
       shell.action(async (wanted: string | undefined, given: Options) => {
         if (given.as !== undefined) return logInPerson(shell, given.as, given, wanted);
@@ -105,8 +106,11 @@ const unpinnedText = (url: string): string => (URL.parse(url)?.protocol === "htt
 
 async function logInPerson(shell: Shell, person: string, { browser, config }: Options, url: string | undefined): Promise<"ok"> {
   const { globals, hooks } = shell;
-  if (browser && hooks.personLink && (url ?? globals.url ?? globals.site) === undefined)
-    return printLink(shell, await hooks.personLink({ config, person }));
+  if (browser && hooks.personLink && (url ?? globals.url ?? globals.site) === undefined) {
+    const { dropRoot, file } = await useConfig(shell, { given: config, use: "site" });
+    dropRoot?.();
+    return printLink(shell, await hooks.personLink({ config: file, person }));
+  }
   throw new Failure("usage", "--as needs --browser, and works only on the host of Lightsout", {
     hint: `There, run: lightsout login --browser --as ${shellWord(person)}`,
   });

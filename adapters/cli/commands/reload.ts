@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Reloaded } from "#adapters/operator/port.ts";
+import { useConfig } from "../config-choice.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -12,6 +13,7 @@ export function reloadCommand(program: Command, shell: Shell): void {
     .description("reload lightsout.yaml, secret files and your functions, and show what changed")
     .action(
       shell.action(async () => {
+        await useConfig(shell, { use: "api" });
         const answer = await shell.client.post<Answer>("/v1/reload");
         shell.show(answer, () => reloadLines(answer));
         return "ok";
@@ -21,11 +23,12 @@ export function reloadCommand(program: Command, shell: Shell): void {
 
 const indented = (changes: readonly string[]): string[] => changes.map((change) => `  ${change}`);
 
-function reloadLines({ changes, instance: { host, pid }, lastChange, sharedStore, warnings }: Answer): string[] {
+function reloadLines({ changes, file, instance: { host, pid }, lastChange, sharedStore, warnings }: Answer): string[] {
   return [
     `Reloaded Lightsout on ${host} (process ${pid})${changes.length === 0 ? ", with no changes" : ". The reload:"}`,
     ...indented(changes),
     ...(lastChange ? [`Already loaded at ${lastChange.at}:`, ...indented(lastChange.changes)] : []),
+    ...(file === undefined ? [] : [`Its configuration is ${file}`]),
     ...warnings.map((warning) => `${paint("yellow", "warning")}: ${warning}`),
     ...(sharedStore ? ["If you run other instances, reload each: lightsout reload --url <address>"] : []),
   ];

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { MachineList } from "#adapters/operator/port.ts";
 import { shellWord } from "#plain";
+import { siteDefault, useConfig } from "../config-choice.ts";
 import { type Exit, Failure } from "../failure.ts";
 import { type Line, withHashes } from "../layout.ts";
 import type { Board, NewCertificate, Replacement } from "../replace-hooks.ts";
@@ -9,7 +10,7 @@ import type { Shell, Terminal } from "../shell.ts";
 import { paint } from "../text.ts";
 
 interface Flags {
-  readonly config: string;
+  readonly config?: string;
   readonly pin?: string;
   readonly macs?: readonly string[];
   readonly plan?: boolean;
@@ -22,7 +23,7 @@ export function replaceCommand(program: Command, shell: Shell): void {
     .command("replace")
     .description("after a new mainboard: show a machine's old and new uuid, serial, MACs and certificate, and accept them")
     .argument("<machine>")
-    .option("--config <file>", "the configuration to update", "lightsout.yaml")
+    .option("--config <file>", `the configuration to update ${siteDefault}`)
     .option("--pin <sha256>", "the fingerprint of the BMC's new certificate; if omitted, you are asked to confirm it")
     .option("--macs <mac...>", "the machine's MAC addresses, if its BMC does not list them all")
     .option("--plan", "show the differences, and change nothing")
@@ -30,8 +31,9 @@ export function replaceCommand(program: Command, shell: Shell): void {
     .action(shell.action((machine: string, flags: Flags) => replace(shell, readMachine(machine), flags)));
 }
 
-async function replace(shell: Shell, machine: string, { config, macs, pin, plan, yes }: Flags): Promise<Exit> {
+async function replace(shell: Shell, machine: string, { config: given, macs, pin, plan, yes }: Flags): Promise<Exit> {
   if (!shell.hooks.replace) throw new Failure("failed", "This program cannot edit the inventory", { hint: "Use the lightsout command" });
+  const { file: config } = await useConfig(shell, { given, use: "site" });
   const site = await requireAdmin(shell);
   const { machines: fleet } = await shell.client.get<MachineList>("/v1/machines");
   const replacement = await shell.hooks.replace({

@@ -1,4 +1,5 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { useConfig } from "../config-choice.ts";
 import { Failure } from "../failure.ts";
 import { readLogLevel } from "../log-levels.ts";
 import type { DemoOptions, Shell } from "../shell.ts";
@@ -17,6 +18,8 @@ export function serveCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async ({ logLevel, ...asked }: { config: string; accept?: string; logLevel?: string }) => {
         const level = logLevel ?? shell.hooks.env.LIGHTSOUT_LOG_LEVEL;
+        const forService = "Two instances would both act on the machines. To run the service instead: sudo systemctl start lightsout";
+        await useConfig(shell, { given: asked.config, use: "store", forService });
         await shell.hooks.serve(level ? { ...asked, logLevel: readLogLevel(level) } : asked);
         return "ok";
       }),

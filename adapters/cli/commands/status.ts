@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { SiteStatus } from "#adapters/operator/port.ts";
 import { humanDuration, listed, runText } from "#plain";
+import { useConfig } from "../config-choice.ts";
 import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -14,6 +15,7 @@ export function statusCommand(program: Command, shell: Shell): void {
     .option("--check", "for monitors: print one line, and exit with 1 if something is wrong or unknown")
     .action(
       shell.action(async ({ check }: { readonly check?: boolean }) => {
+        await useConfig(shell, { use: "api" });
         const status = await shell.client.get<SiteStatus>("/v1/status");
         shell.show(status, () => (check ? [() => [checkLine(status)]] : statusLines(status)));
         return check && !status.ok ? "failed" : "ok";

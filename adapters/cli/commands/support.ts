@@ -1,11 +1,12 @@
 import type { Command } from "commander";
+import { siteDefault, useConfig } from "../config-choice.ts";
 import { Failure } from "../failure.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { maxSupportMachines, type SupportOptions } from "../support-hooks.ts";
 import { paint } from "../text.ts";
 
-type Flags = Pick<SupportOptions, "config" | "doctor" | "log"> & { readonly out?: string };
+type Flags = Pick<SupportOptions, "doctor" | "log"> & { readonly config?: string; readonly out?: string };
 
 const unreadSecrets =
   "some of your secrets could not be read, so messages were not searched for them. Use the server's user, environment and --config.";
@@ -16,7 +17,7 @@ export function supportCommand(program: Command, shell: Shell): void {
     .command("support")
     .description("write one file for a bug report, with secrets removed; also works while the server is down")
     .argument("[machines...]", `cover these machines in detail (default: up to ${maxSupportMachines}, those with problems first)`)
-    .option("--config <file>", "the configuration", "lightsout.yaml")
+    .option("--config <file>", `the configuration ${siteDefault}`)
     .option("--log <file>", "include the end of this Lightsout log file")
     .option("--out <file>", "the file to create (default: lightsout-support-<time>.json)")
     .option("--no-doctor", "skip the checks that contact BMCs and the cluster")
@@ -31,9 +32,12 @@ export function supportCommand(program: Command, shell: Shell): void {
           });
         }
         const time = new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
+        const { dropRoot, file } = await useConfig(shell, { given: flags.config, use: "optional" });
         shell.say("Collecting. This can take a few minutes if devices do not respond.");
         const result = await hooks.support({
           ...flags,
+          config: file,
+          dropRoot,
           out: flags.out ?? `lightsout-support-${time}.json`,
           machines,
           version: program.version(),

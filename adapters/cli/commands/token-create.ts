@@ -2,6 +2,8 @@ import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { createToken } from "#adapters/http/token.ts";
 import { messageOf, shellWord } from "#plain";
+import { siteDefault, useConfig } from "../config-choice.ts";
+import { defaultConfig } from "../config-hooks.ts";
 import { Failure } from "../failure.ts";
 import { asIs, type Line, withHashes } from "../layout.ts";
 import { readLogins, targetOf, writeLogins } from "../logins.ts";
@@ -22,7 +24,7 @@ export function createCommand(parent: Command, shell: Shell): void {
     .addOption(new Option("--role <role>", "what the token may do; required with a name").choices(["viewer", "operator", "admin"]))
     .option("--expires <date>", "its last valid day, such as 2030-06-30")
     .option("--program", "for a program: its restarts count against the budgets, and it cannot approve or override")
-    .option("--config <file>", "the configuration (default: lightsout.yaml)")
+    .option("--config <file>", `the configuration ${siteDefault}`)
     .action(shell.action((name: string | undefined, options: Options) => create(shell, name, options)));
 }
 
@@ -32,7 +34,7 @@ async function create(shell: Shell, name: string | undefined, { config, ...optio
     throw new Failure("usage", "Adding a token needs a name and --role", { hint: "For example: lightsout token create kim --role viewer" });
   const made = createToken();
   const entry: TokenEntry = { name: name ?? (options.program ? "my-program" : "me"), role: "operator", ...options, sha256: made.sha256 };
-  const file = config ?? "lightsout.yaml";
+  const file = name === undefined ? defaultConfig : (await useConfig(shell, { given: config, use: "optional" })).file;
   if (name === undefined || !shell.hooks.addToken || (config === undefined && !existsSync(file))) {
     const notAdded =
       name === undefined ? [] : [`The token is not active yet: there is no ${file} here. Add the line above, or use --config`];

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { configRolloutRequested, inventoryAccepted } from "#events";
+import { configRolloutRequested, inventoryAccepted, present } from "#events";
 import { machineProblems, skippedCheck } from "../../operator/schema/config.ts";
 import { accepted as acceptedSchema } from "../../operator/schema/fleet.ts";
 import { json, type Route, route } from "../route.ts";
@@ -22,6 +22,7 @@ export const configRoutes: readonly Route[] = [
     query: z.strictObject({ machine: machine.min(1).optional() }),
     responses: {
       200: z.strictObject({
+        file: z.string().optional().describe("The path of lightsout.yaml on the server."),
         refused: z.string().optional().describe("Why the newest lightsout.yaml is not in use."),
         machines: z.array(machineProblems),
         notChecked: z.array(skippedCheck).optional().describe("The skipped machines, by reason."),
@@ -32,7 +33,7 @@ export const configRoutes: readonly Route[] = [
       const refused = operator.configs.refused();
       const machines = await operator.configs.problems(query.machine);
       const notChecked = (query.machine === undefined && operator.configs.notChecked?.()) || [];
-      return json({ ...(refused !== undefined && { refused }), machines, ...(notChecked.length > 0 && { notChecked }) });
+      return json({ ...present({ file: operator.configs.file, refused }), machines, ...(notChecked.length > 0 && { notChecked }) });
     },
   }),
   route({

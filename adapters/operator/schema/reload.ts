@@ -7,6 +7,7 @@ const changes = z.array(z.string()).readonly().describe("the changed machines, k
 export const reloaded = z.strictObject({
   instance: z.strictObject({ host: z.string(), pid: z.int() }).describe("the instance that has reloaded"),
   sharedStore: z.boolean().describe("the store is NATS, so there may be other instances, which were not reloaded"),
+  file: z.string().exactOptional().describe("the configuration that was read, on the host of that instance"),
   changes,
   warnings: z
     .array(z.string())

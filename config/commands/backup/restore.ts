@@ -20,7 +20,6 @@ import { checkBackup, decodeBackup, type Item } from "../../backup/format.ts";
 import { signedInventory } from "../../last-inventory.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { openFiller } from "../../wire/stores.ts";
-import { storeWarnings } from "../service/other-store.ts";
 import { distrust } from "./distrust.ts";
 import { loadForStore } from "./load.ts";
 import { checkOldSite } from "./old-site.ts";
@@ -35,6 +34,7 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
   const handle = await openBackup(file);
   const bytes = (): AsyncIterable<Uint8Array> => handle.createReadStream({ start: 0, autoClose: false });
   try {
+    asked.dropRoot?.();
     const contents = await checkBackup(bytes(), file);
     const { header, records } = contents;
     if (header.site !== config.site) {
@@ -43,7 +43,6 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
       });
     }
     await checkOldSite(config, header, env, asked.stopped);
-    const doubt = storeWarnings(config, env);
     const filler = await openFiller(config);
     try {
       await fill(filler, decodeBackup(bytes(), file));
@@ -52,7 +51,7 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
       const open = (await createRuns(filler.store).open()).filter(({ status }) => status !== "finished");
       await filler.finish();
       const into = config.store.kind === "embedded" ? config.store.path : config.store.servers.join(", ");
-      return { file, site: header.site, into, at: header.at, records, openRuns: open.length, ...doubt };
+      return { file, site: header.site, into, at: header.at, records, openRuns: open.length };
     } catch (cause) {
       throw new LightsoutError("LO_STORE_RESTORING", `The restore did not complete: ${explain(cause)}`, {
         hint: "Lightsout will not start with this store. Fix the cause, and run the restore again",

@@ -36,7 +36,7 @@ import { checkServer, findRunning, listenOf, readMayAct, readSleepers, servesSit
 import { checkSignOn } from "./sign-on.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
-import { checkServiceStore, checkStore, pinnedIn } from "./store.ts";
+import { checkStore, pinnedIn } from "./store.ts";
 import { checkTalos, openTalosFor, type TalosSeen } from "./talos.ts";
 import { checkTalosHealth } from "./talos-health.ts";
 import { checkTriggers } from "./triggers.ts";
@@ -122,7 +122,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("this host", host),
       ...of("server", server),
       ...of("sign-on", await findings("provider", withinMs, (signal) => checkSignOn(config, signal))),
-      ...of("store", [...checkServiceStore(config, env), ...store.findings]),
+      ...of("store", store.findings),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
       // The hosts of only some VMs would give a wrong forecast.

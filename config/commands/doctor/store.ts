@@ -3,7 +3,7 @@ import { pinKey } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { pinsIn } from "../../wire/pins.ts";
-import { otherStoreWarning } from "../service/other-store.ts";
+import { hasService } from "../service/paths.ts";
 import { broken, type DoctorFinding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { StoreQuery, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
@@ -19,25 +19,19 @@ export async function readPinned(config: Config, env: Environment): Promise<Stor
   const { site } = config;
   const machines = config.machines.map(({ name }) => name);
   const store = await checkStore(config, { site, machines, running: undefined, now: Date.now, signal: AbortSignal.timeout(30_000) });
-  if (store.pinned && !otherStoreWarning(config, env)) return store.pinned;
+  if (store.pinned && !hasService()) return store.pinned;
   return pinnedIn(store, config, await findRunning(config, listenOf(config, env.LIGHTSOUT_LISTEN), env.LIGHTSOUT_TOKEN), env);
 }
 
-/** The pins of a store. If the store was not read or may be out of date, those of the running Lightsout come first. */
+/** The pins of a store. Those of the running Lightsout come first if the store was not read, or if a service may have newer pins. */
 export async function pinnedIn(
   { pinned }: StoreSeen,
   config: Config,
   running: Running | undefined,
   env: Environment,
 ): Promise<StoreSeen["pinned"]> {
-  if (!servesSite(running, config.site) || (pinned && !otherStoreWarning(config, env))) return pinned;
+  if (!servesSite(running, config.site) || (pinned && !hasService())) return pinned;
   return (await readPins(running, env.LIGHTSOUT_TOKEN)) ?? pinned;
-}
-
-/** Warns if the service of this host uses another store than the configured one. */
-export function checkServiceStore(config: Config, env: Environment): DoctorFinding[] {
-  const other = otherStoreWarning(config, env);
-  return other ? [warning("service", other.message, other.fix)] : [];
 }
 
 async function checkEmbedded(path: string, asked: StoreQuery): Promise<StoreSeen> {

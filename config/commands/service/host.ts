@@ -2,22 +2,22 @@ import { spawnSync } from "node:child_process";
 import { Failure } from "#adapters/cli/mod.ts";
 import { type Clock, commandText, program, systemClock } from "#events";
 import { packageFolder } from "../../package-folder.ts";
+import { checkAccessFor } from "../../schema/file-access.ts";
 import type { Environment } from "../../schema/secret.ts";
 
-/** The names that `deploy/systemd/lightsout.service` uses. */
-export const service = {
-  name: "lightsout",
-  unit: "/etc/systemd/system/lightsout.service",
-  configFolder: "/etc/lightsout",
-  config: "/etc/lightsout/lightsout.yaml",
-  stateFolder: "/var/lib/lightsout",
-} as const;
+/** An account of the host. */
+export interface User {
+  readonly name: string;
+  readonly uid: number;
+  readonly gid: number;
+}
 
 /** The host on which the service is installed. */
 export interface Host {
   readonly env: Environment;
   readonly clock: Clock;
   readonly isRoot: boolean;
+  readonly uid: number | undefined;
   /** The real paths of this Node and this package. */
   readonly node: string;
   readonly packageFolder: string;
@@ -27,6 +27,12 @@ export interface Host {
   monotonicMs(): number;
   /** Runs a program to its end. `output` is its error message if it fails. */
   run(...words: readonly string[]): { readonly ok: boolean; readonly output: string };
+  /** Adds variables to the environment of this process. */
+  setVariables(variables: Environment): void;
+  /** Lets this process load a configuration that names this user's files. */
+  trustUser(user: User): void;
+  /** Gives up root's privileges for the rest of this process. */
+  becomeUser(user: User): void;
 }
 
 /** One change of the host. */
@@ -40,6 +46,7 @@ export const thisHost = (env: Environment): Host => ({
   env,
   clock: systemClock,
   isRoot: process.getuid?.() === 0,
+  uid: process.getuid?.(),
   node: process.execPath,
   packageFolder,
   at: (path) => path,
@@ -53,7 +60,26 @@ export const thisHost = (env: Environment): Host => ({
     const ok = child.status === 0;
     return { ok, output: (child.error?.message ?? (ok ? child.stdout : child.stderr)).trim() };
   },
+  setVariables: (variables) => void Object.assign(env, variables),
+  trustUser: ({ uid }) => checkAccessFor(uid),
+  becomeUser({ gid, name, uid }) {
+    // The user may have no access to the current folder, where child processes would start.
+    process.chdir("/");
+    // Node's types lack initgroups.
+    (process as { initgroups?(user: string, group: number): void }).initgroups?.(name, gid);
+    process.setgid?.(gid);
+    process.setuid?.(uid);
+  },
 });
+
+/** Returns `undefined` if `read` throws. */
+export function ifPossible<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
 
 /** Runs a program that must succeed, and returns its output. */
 export function outputOf(host: Host, ...words: readonly string[]): string {

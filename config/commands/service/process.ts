@@ -1,6 +1,7 @@
 // The state of the running service.
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { type Host, outputOf, service } from "./host.ts";
+import { type Host, ifPossible, outputOf } from "./host.ts";
+import { service } from "./paths.ts";
 
 export interface ServiceState {
   readonly isEnabled: boolean;
@@ -46,17 +47,9 @@ export async function whyNotServing(host: Host): Promise<string | undefined> {
 
 /** Whether a process has a TCP socket in the state LISTEN, which proc_net(5) writes as 0A. */
 function isListening(folder: string): boolean {
-  const descriptors = unlessGone(() => readdirSync(`${folder}/fd`)) ?? [];
-  const open = new Set(descriptors.map((name) => unlessGone(() => readlinkSync(`${folder}/fd/${name}`))));
-  const rows = ["tcp", "tcp6"].flatMap((table) => unlessGone(() => readFileSync(`${folder}/net/${table}`, "utf8"))?.split("\n") ?? []);
+  // A process can exit or close a file at any moment, and a host may lack IPv6.
+  const descriptors = ifPossible(() => readdirSync(`${folder}/fd`)) ?? [];
+  const open = new Set(descriptors.map((name) => ifPossible(() => readlinkSync(`${folder}/fd/${name}`))));
+  const rows = ["tcp", "tcp6"].flatMap((table) => ifPossible(() => readFileSync(`${folder}/net/${table}`, "utf8"))?.split("\n") ?? []);
   return rows.map((row) => row.trim().split(/\s+/)).some((fields) => fields[3] === "0A" && open.has(`socket:[${fields[9]}]`));
-}
-
-/** A process can exit or close a file at any moment, and a host may lack IPv6. */
-function unlessGone<Result>(read: () => Result): Result | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -6,7 +6,8 @@ import { shellWord } from "#events";
 import { namedFiles } from "../../schema/paths.ts";
 import type { Config } from "../../schema/schema.ts";
 import { isHidden } from "../copy.ts";
-import { type Host, outputOf, service } from "./host.ts";
+import { type Host, outputOf } from "./host.ts";
+import { service } from "./paths.ts";
 
 /** The oldest systemd that knows all settings of the unit. */
 const oldestSystemd = 247;

@@ -11,8 +11,10 @@ import type { Environment } from "../../schema/secret.ts";
 import { prepareCopy } from "../copy.ts";
 import { isInside } from "../copy-functions.ts";
 import { localUrlOf } from "../doctor/server.ts";
-import { type Change, type Host, running, service } from "./host.ts";
+import { type Change, type Host, running } from "./host.ts";
+import { service } from "./paths.ts";
 import { requireRunnable } from "./requirements.ts";
+import { recordSetup } from "./setup-folder.ts";
 
 interface SitePlan {
   readonly changes: readonly Change[];
@@ -37,6 +39,7 @@ export function planSite(host: Host, asked: string | undefined): SitePlan {
     const state = planState(host, site, isFirst);
     const changes = [
       running(host, "install", "-d", "-g", service.name, "-m", "0750", host.at(service.configFolder)),
+      recordSetup(host, site),
       { text: `Copy to ${service.configFolder}: ${listed(copy.files)}`, make: copy.write },
     ];
     return { changes: [...changes, ...state.changes], notes: [...(copy.warnings ?? []), ...state.notes] };

@@ -6,7 +6,8 @@ import { Failure } from "#adapters/cli/mod.ts";
 import { readTextSync } from "#adapters/files/read.ts";
 import { shellWord } from "#events";
 import { packageFolder } from "../../package-folder.ts";
-import { type Change, type Host, service } from "./host.ts";
+import type { Change, Host } from "./host.ts";
+import { service } from "./paths.ts";
 
 const header = "# Written by `lightsout service install`. Make your changes with `systemctl edit lightsout`.\n# sha256 of the rest: ";
 

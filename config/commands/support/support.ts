@@ -1,4 +1,4 @@
-import { createReadStream, statSync, writeFileSync } from "node:fs";
+import { closeSync, createReadStream, openSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, release, totalmem } from "node:os";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
@@ -34,6 +34,10 @@ export async function writeBundle(options: SupportOptions, { doctor, env }: Pick
   const configured = configuration?.config?.machines ?? [];
   const matching = configured.filter(({ name }) => preferred.has(name));
   const machines = matching.length > 0 ? matching : configured.slice(0, maxSupportMachines);
+  const file = resolve(options.out);
+  // The service's user could not create the file in this folder.
+  const descriptor = writing(() => openSync(file, "wx", 0o600));
+  options.dropRoot?.();
   const checks = await attempt("the doctor checks", () => {
     if (!options.doctor) return undefined;
     if (!configuration?.config) throw new Error("they need a valid configuration");
@@ -53,9 +57,11 @@ export async function writeBundle(options: SupportOptions, { doctor, env }: Pick
     ...(sanitize(parts, scrubber) as object),
     log: log === undefined ? undefined : scrubber.scrub(log).split("\n"),
   };
-  const file = resolve(options.out);
   const content = `${JSON.stringify(bundle, undefined, 2).split("\n").map(harmlessJson).join("\n")}\n`;
-  createFile(file, content);
+  writing(() => {
+    writeFileSync(descriptor, content);
+    closeSync(descriptor);
+  });
   return {
     file,
     bytes: Buffer.byteLength(content),
@@ -103,9 +109,9 @@ async function readLog(file: string): Promise<string> {
   }
 }
 
-function createFile(file: string, content: string): void {
+function writing<Result>(work: () => Result): Result {
   try {
-    writeFileSync(file, content, { flag: "wx", mode: 0o600 });
+    return work();
   } catch (cause) {
     throw new LightsoutError("LO_SUPPORT", `Cannot create the bundle: ${messageOf(cause)}`, {
       hint: "Use --out to name a new file in a folder that you can write to",

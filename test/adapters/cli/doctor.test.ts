@@ -95,10 +95,9 @@ test("init passes on its options, and says what to do next", async () => {
     "  Set this where you start Lightsout: export BMC_PASSWORD=…",
     "  Next: lightsout serve --config rack.yaml",
     "Once Lightsout is running, turn on automatic recovery for one machine:",
-    "  lightsout trust <machine> ask",
+    "  lightsout trust <machine> auto",
     "  lightsout drill <machine>",
     "  lightsout approve <machine>",
-    "  lightsout trust <machine> auto",
   ]);
   expect(exit).toBe(0);
 });

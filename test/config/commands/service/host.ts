@@ -30,7 +30,7 @@ export function createHost(more: Partial<Host> = {}) {
   function answer(command: string, last: string): string | undefined {
     if (command === "systemctl --version") return `systemd ${systemd.version} (${systemd.version}.1)`;
     if (command === "getent passwd sam") return `sam:x:1000:1000::${at("/home/sam")}:/bin/sh`;
-    if (command.startsWith("getent")) return systemd.hasUser ? "lightsout:x:999" : undefined;
+    if (command.startsWith("getent")) return systemd.hasUser ? "lightsout:x:999:998" : undefined;
     if (command.startsWith("journalctl")) return "the port is taken";
     if (command.startsWith("systemctl show")) {
       const main = systemd.startedAt > 0 && !systemd.crashes ? "ActiveState=active\nMainPID=7" : "ActiveState=activating\nMainPID=0";
@@ -52,6 +52,10 @@ export function createHost(more: Partial<Host> = {}) {
     env: { PATH: "/usr/bin" },
     clock: { ...systemClock, now: monotonicMs, sleep },
     isRoot: true,
+    uid: 0,
+    setVariables: (variables) => void Object.assign(host.env, variables),
+    trustUser: () => undefined,
+    becomeUser: ({ gid, uid }) => void commands.push(`become ${uid}:${gid}`),
     node: "/usr/bin/node",
     packageFolder: "/usr/lib/node_modules/lightsout/",
     at,

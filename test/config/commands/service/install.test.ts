@@ -20,6 +20,7 @@ test("the plan names every change and makes none, the installation makes the sam
   const steps = [
     "Run useradd --system --user-group --home-dir /var/lib/lightsout --no-create-home --shell /usr/sbin/nologin lightsout",
     "Run install -d -g lightsout -m 0750 /etc/lightsout",
+    "Record the setup folder in /etc/lightsout-setup.json",
     "Copy to /etc/lightsout: lightsout.yaml, secrets.env",
     "Copy to /var/lib/lightsout: STOP, lightsout.db",
     "Run chown -R lightsout:lightsout /var/lib/lightsout",
