@@ -49,6 +49,13 @@ export function createLogins({ asked, draft }: { asked: InitOptions; draft: Draf
   const accepted = new Set<string>();
   const acceptedSecrets = new Set<string>();
   const refusedBy = new Map<string, string>();
+  const bmcPasswords: string[] = [];
+  /** The login that the user has chosen for all remaining BMCs. */
+  let forAllBmcs: Login | undefined;
+  const forgetLogins = (): void => {
+    chosen.clear();
+    forAllBmcs = undefined;
+  };
 
   // The password of the BMCs must not reach a plug just because both are in one command.
   const bmcs = named.filter(({ kind }) => isBmcKind(kind));
@@ -73,16 +80,21 @@ export function createLogins({ asked, draft }: { asked: InitOptions; draft: Draf
   return {
     async of(device) {
       const { kind, maker } = device;
-      const known = chosen.get(`${kind} ${maker}`);
+      // A kind with its own usual account, such as AMT's admin, does not share the login of the other BMCs.
+      const isUsualBmc = usualOf(device).variable === ofBmcs && usualOf(device).user === undefined;
+      const known = chosen.get(`${kind} ${maker}`) ?? (isUsualBmc ? forAllBmcs : undefined);
       if (known) return known;
       const given = asked.kind !== undefined || usualOf(device).variable === optionsAreFor ? asked : undefined;
       const user = given?.user ?? (await askUser(device));
       const { key, variable } = usualOf(device, user);
-      const { reference, value } = await secrets.choose({ ...given, key, variable });
+      const previous = isUsualBmc ? bmcPasswords.findLast((password) => acceptedSecrets.has(password)) : undefined;
+      const { isForAll, reference, value } = await secrets.choose({ ...given, key, previous, variable });
       const account = user !== undefined && "user" in driverOf(kind).keys ? { user } : {};
       const real = { ...account, [key]: new Secret(value) };
       const login = { written: { ...account, [key]: reference }, real };
       chosen.set(`${kind} ${maker}`, login);
+      if (isUsualBmc) bmcPasswords.push(value);
+      if (isForAll) forAllBmcs = login;
       return login;
     },
     async attempt(address, keys, use) {
@@ -90,7 +102,7 @@ export function createLogins({ asked, draft }: { asked: InitOptions; draft: Draf
       if (!secret) return use();
       const id = JSON.stringify(["user" in keys && keys.user, secret.reveal()]);
       if (refusedBy.has(id) && !accepted.has(id)) {
-        chosen.clear();
+        forgetLogins();
         throw new Failure("failed", `${address} was skipped, because ${refusedBy.get(id)} rejected the same credentials`, {
           hint: "Check the account and its password. Every further attempt could lock the account",
         });
@@ -103,7 +115,7 @@ export function createLogins({ asked, draft }: { asked: InitOptions; draft: Draf
       } catch (error) {
         if (!(error instanceof LightsoutError && error.code === "LO_BMC_AUTH")) throw error;
         refusedBy.set(id, address);
-        chosen.clear();
+        forgetLogins();
         if (!acceptedSecrets.has(secret.reveal())) secrets.forget(secret.reveal());
         throw new LightsoutError(error.code, error.message, { cause: error, hint: "Check the account and its password, and try again" });
       }

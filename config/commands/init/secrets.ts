@@ -13,6 +13,8 @@ import { fileReference } from "./secret-files.ts";
 interface Chosen {
   readonly value: string;
   readonly reference: string;
+  /** The user has chosen the previous password for all remaining BMCs. */
+  readonly isForAll?: true;
 }
 
 /** Which secret a device needs. */
@@ -21,6 +23,8 @@ interface Wanted extends Pick<InitOptions, "passwordEnv" | "passwordFile"> {
   readonly key: string;
   /** The usual environment variable. Its file is named after it. */
   readonly variable: string;
+  /** A password that another BMC has accepted. It is offered if there is no other offer. */
+  readonly previous?: string | undefined;
 }
 
 /** Where the secrets of one `init` come from, and where they are kept. */
@@ -95,12 +99,17 @@ export function createSecrets(
 
   return {
     typed,
-    async choose({ key, passwordEnv, passwordFile, variable }) {
+    async choose({ key, passwordEnv, passwordFile, previous, variable }) {
       if (passwordEnv !== undefined) return fromVariable(passwordEnv, key);
       if (passwordFile !== undefined) return fromFile(pathFrom(folder, absolute(passwordFile, { env, folder: "." })));
       const stem = variable.toLowerCase().replaceAll("_", "-");
       const usual = variable === ofBmcs ? fromDefaults() : undefined;
       const offer = findOffer(variable, stem, usual);
+      if (!offer && previous !== undefined) {
+        const answer = await ask(variable, key, "(not shown), or Enter to use the previous password for all other BMCs", "");
+        const value = answer || previous;
+        return { value, reference: files.refer(stem, value), ...(answer === "" && { isForAll: true }) };
+      }
       const value = await ask(variable, key, offer ? `(not shown), or Enter to use ${offer.place}` : "(not shown)", offer?.value);
       if (value === usual?.value) return usual;
       if (variablesInUse.has(variable) && value === valueIn(variable)) return fromVariable(variable, key);

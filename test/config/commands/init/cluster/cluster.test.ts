@@ -310,3 +310,32 @@ test("the answer f, or --follow later, makes the machines follow", async () => {
   expect(await later.init("--follow")).toMatchObject({ exit: 0, out: expect.stringContaining("was written") });
   expect(later.config().machines.map(({ talos }) => talos?.follow)).toEqual([true, undefined]);
 });
+
+const { password, user } = login;
+
+test.each([
+  ["Enter takes the previous password for all", "--user lightsout", [password, ""], password],
+  ["Enter also takes the account", "", [user, password, user, ""], password],
+  ["a script still answers for each vendor", "", [user, password, "", password, user, password, "", "another"], "another"],
+  ["a BMC that rejects the shared password is left out", "--user lightsout", [password, ""], "unknown"],
+])("BMCs of four vendors: %s", async (_, flags, logins, lastPassword) => {
+  const planes = ["cp-01", "cp-02"].map((name) => box(name, { role: "control-plane" }));
+  const machines = [...planes, box("gpu-01", { gpus: 4 }), box("gpu-02", { gpus: 2, model: "Big" }), box("worker-01"), box("worker-02")];
+  const lab = await site(machines);
+  delete lab.env.BMC_PASSWORD;
+  const { clock, host } = lab.rack;
+  const { port } = await bmcsOf(lab, 21, [host("cp-01"), host("cp-02")]);
+  const bmcOf = (name: string, number: number) => ({ ...login, host: host(name), clock, address: `127.18.21.${number}`, port });
+  await forTest(createRedfishBmc({ ...bmcOf("gpu-01", 3), personality: "dell" }));
+  await forTest(createRedfishBmc({ ...bmcOf("gpu-02", 4), personality: "hpe" }));
+  await forTest(createIpmiBmc({ ...bmcOf("worker-01", 5), password: lastPassword }));
+
+  const answers = ["y", ...logins, "y", "y"];
+  const addresses = [1, 2, 3, 4, 5].map((number) => `127.18.21.${number}`).join(" ");
+  const { exit, out } = await lab.init(`${addresses} --port ${port} ${flags}`, answers);
+  const isRejected = lastPassword === "unknown";
+  expect([exit, answers], out).toEqual([isRejected ? 1 : 0, []]);
+  const saved = lab.config().machines.flatMap(({ bmc }) => bmc?.password.reveal() ?? []);
+  expect(saved).toEqual([password, password, password, password, ...(isRejected ? [] : [lastPassword])]);
+  expect(out).toContain("pool gpu: gpu-01, gpu-02");
+});
