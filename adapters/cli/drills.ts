@@ -49,6 +49,8 @@ export async function followDrill(shell: Shell, event: object, { yes }: DrillFla
   const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
   if (run === undefined) throw new Failure("failed", "No function handles this event, so no run was started");
   shell.say(`Run ${run} continues even if you exit. To follow it: lightsout show ${run} --follow`);
+  // Standard error also reaches the user of --json, who would otherwise wait without a word.
+  if (yes) shell.hooks.err(`--yes does not approve a drill. When the run asks, approve it in another terminal: lightsout approve ${run}`);
   const answered = !yes && canAsk(shell) ? await askHere(shell, run) : undefined;
   return watch(shell, run, { untilPerson: false, answered });
 }

@@ -60,10 +60,10 @@ export interface SelectOptions extends GroupOptions {
 }
 
 /** Adds the options of `SelectOptions` to a command. */
-export const addSelectOptions = (command: Command): Command =>
+export const addSelectOptions = (command: Command, yesHelp = "with --pool or --rack: do not ask for confirmation"): Command =>
   addGroupOptions(command)
     .option("--at-once <count>", "for several machines: how many at the same time (default 1); none starts after a failure", readCount)
-    .option("--yes", "with --pool or --rack: do not ask for confirmation");
+    .option("--yes", yesHelp);
 
 function readCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);

@@ -9,7 +9,7 @@ type Options = SendOptions & SelectOptions & { readonly confirm?: string };
 
 /** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill`, `revive`, `remove` and `retire`. */
 export function maintenanceCommands(program: Command, shell: Shell): void {
-  const command = (name: string, description: string, needsConfirm: string) =>
+  const command = (name: string, description: string, needsConfirm: string, yesHelp?: string) =>
     addSelectOptions(
       addSendOptions(
         program
@@ -18,6 +18,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
           .argument("[machines...]", "handled one at a time; stops at the first failure")
           .option("--confirm <machine>", `repeat the machine's name; required if it ${needsConfirm}`),
       ),
+      yesHelp,
     );
 
   command("rebuild", "wipe a machine and install it again with its declared configuration", "runs Lightsout or is the only control plane")
@@ -40,6 +41,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "drill",
     "test recovery by draining, power-cycling and timing a machine; required for trust `auto`; asks for approval, once per pool or rack",
     "runs Lightsout",
+    "with --pool or --rack: do not prompt; the drill still waits for an approval, and prints the `lightsout approve` command for it",
   )
     .option("--now", "do not wait for the end of quiet hours")
     .option("--force-off", "test the forced power-off even on a control plane or storage node, if the drain leaves pods, or with --yes")

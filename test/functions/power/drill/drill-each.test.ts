@@ -100,6 +100,14 @@ test("without a terminal, drill --pool leaves its question to `approve`", async 
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);
 });
 
+test.each(["--yes", "--yes --json"])("with %s it waits for an approval, and prints the command for it", async (flags) => {
+  const rig = await start();
+  const ran = await command(rig, { answers: [], until: "asked" }, ...flags.split(" "));
+  const [{ run }] = await rig.runsOf("fleet");
+  expect(ran).toMatchObject({ exit: 0, questions: [], err: expect.stringContaining(`lightsout approve ${run}`) });
+  expect((await command(rig, {}, "--help")).out.replace(/\s+/g, " ")).toContain("the drill still waits for an approval");
+});
+
 test("with --yes and --json it follows the drills, and lists how each has ended", async () => {
   const rig = await start();
   rig.world.machine("gpu-02").host.neverBoots = true;
