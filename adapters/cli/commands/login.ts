@@ -67,7 +67,7 @@ export function loginCommands(program: Command, shell: Shell): void {
     .action(
       shell.action(async (wanted: string | undefined) => {
         const logins = readLogins(env);
-        const [name] = findSite(logins, wanted ?? logins.current ?? "any site");
+        const [name] = findSite(logins, wanted ?? shell.globals.site ?? shell.globals.url ?? logins.current ?? "any site");
         const sites = Object.fromEntries(Object.entries(logins.sites).filter(([other]) => other !== name));
         const { current } = logins;
         await writeLogins(env, { sites, ...(current !== undefined && current !== name && { current }) });

@@ -24,7 +24,8 @@ export function statusCommand(program: Command, shell: Shell): void {
 }
 
 function checkLine({ ok, problems, summary }: SiteStatus): string {
-  const others = problems.filter(({ severity, what }) => severity !== "news" && !summary.includes(what)).length;
+  const unnamed = problems.filter(({ run, what }) => !summary.includes(what) && !(run && summary.includes(run.slice(0, 12))));
+  const others = unnamed.filter(({ severity }) => severity !== "news").length;
   return `${ok ? "OK" : "PROBLEM"}: ${summary}${others > 0 ? ` (and ${others} more)` : ""}`;
 }
 
