@@ -93,7 +93,7 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
         .split("\n")
         .filter((line) => !/^(exit 0: .*|)$/.test(line)),
       story,
-    ).toEqual([expect.stringMatching(/^exit 1: systemd-run/)]);
+    ).toEqual([expect.stringMatching(/^exit 1: lightsout doctor/)]);
     expect(said("too-early")).toContain("A running Lightsout is using /root/site/lightsout.db");
     expect(said("machines"), story).toContain("desk-01");
     expect(said("files").trim().split("\n")).toEqual([
@@ -114,6 +114,62 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
     expect(said("result")).toBe("Result=success\nNRestarts=0\n");
   },
 );
+
+test.skipIf(!boots)("commands in a user's setup folder take effect on the service, also if 0.8.0 has installed it", async () => {
+  const out = await inBootedHost(
+    nspawn ?? "",
+    `useradd --create-home sam && chmod 700 /home/sam
+${site.replaceAll("/root/", "/home/sam/")}
+chown -R sam: /home/sam
+${transcript.slice(0, -1).join("\n")}
+step() { name=$1; shift; "$@" > "/out/$name" 2>&1; echo "exit $?" >> "/out/$name"; }
+export HOME=/root
+unset BMC_PASSWORD
+echo 'SAM_NTFY="http://127.0.0.1:1/lightsout-0123456789abcdef0123456789abcdef"' >> /etc/lightsout/secrets.env
+echo 'people: { sam: { role: admin, ntfy: "\${env:SAM_NTFY}" } }' >> /etc/lightsout/lightsout.yaml
+systemctl stop lightsout
+step backup lightsout store backup home.backup
+rm /var/lib/lightsout/lightsout.db*
+step restore lightsout store restore home.backup
+step restart lightsout service install
+echo 'grace: never' >> lightsout.yaml && touch STOP
+step status runuser -u sam lightsout status
+step link lightsout login --browser --as sam
+
+rm /etc/lightsout-setup.json
+step denied runuser -u sam -- lightsout token create kim --role viewer
+step support lightsout support --out bundle.json
+cp bundle.json /out/bundle
+step token lightsout token create kim --role viewer
+${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}
+step anonymous runuser -u sam lightsout machines
+step reload lightsout reload
+find /var/lib/lightsout ! -user lightsout > /out/foreign
+
+${shellBlocks("docs/getting-started/install.md", "Remove Lightsout")
+  .join("")
+  .match(/(?<=^sudo )(systemctl|rm|userdel) .*/gm)
+  ?.map(recorded)
+  .join("\n")}
+find /etc /var/lib -maxdepth 4 -name 'lightsout*' > /out/left`,
+  );
+  const story = [...out].filter(([name]) => !["script", "bundle"].includes(name)).join("\n");
+  expect(Object.fromEntries(out), story).toMatchObject({
+    backup: expect.stringMatching(/from \/var\/lib\/lightsout\/lightsout.db.*exit 0/s),
+    restore: expect.stringMatching(/into \/var\/lib\/lightsout\/lightsout.db.*exit 0/s),
+    restart: expect.stringContaining("The service is running"),
+    status: expect.stringMatching(/site\/lightsout.yaml have no effect.*site\/STOP has no effect.*exit 0/s),
+    link: expect.stringContaining("exit 0"),
+    denied: expect.stringMatching(/have no effect.*sudo lightsout token create kim --role viewer.*exit 1/s),
+    bundle: expect.stringContaining("/etc/lightsout/functions has hello"),
+    token: expect.stringContaining("Added kim (viewer) to /etc/lightsout/lightsout.yaml"),
+    anonymous: expect.stringContaining("exit 4"),
+    reload: expect.stringContaining("Its configuration is /etc/lightsout/lightsout.yaml"),
+    foreign: "",
+    exits: expect.stringMatching(/^(exit 0: .*\n)+$/),
+    left: "",
+  });
+});
 
 test.skipIf(!boots)("what init writes in a user's home runs as a service by the same commands", async () => {
   const lab = await labSite([box("cp-1", { role: "control-plane" }), box("w-1", { bmc: "dell" })]);
