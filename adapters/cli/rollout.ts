@@ -32,7 +32,7 @@ function noteOf({ note, run, state }: RolloutRow, omitsCause: boolean): string |
 const maxUpToDate = 10;
 
 /** A rollout's table, with what else it changes and how far it is. Causes that the run's `outcome` states are not repeated. */
-export function rolloutLines({ changes, of, rows, says, workloads }: RolloutTable, outcome = ""): Line[] {
+export function rolloutLines({ changes, obstacle, of, rows, says, workloads }: RolloutTable, outcome = ""): Line[] {
   const current = rows.filter(({ state }) => state === "up-to-date");
   const isFolded = current.length > maxUpToDate;
   const shown = isFolded ? rows.filter(({ state }) => state !== "up-to-date") : rows;
@@ -49,6 +49,7 @@ export function rolloutLines({ changes, of, rows, says, workloads }: RolloutTabl
       "bold",
       says.replace(/^./, (first) => first.toUpperCase()),
     ),
+    ...(obstacle === undefined ? [] : [`${paint("yellow", "Delayed:")} ${obstacle}`]),
   ];
 }
 

@@ -4,6 +4,7 @@ import { digestId, writeDigest } from "./digest.ts";
 import { fenceStepOf, group, groupingMs, readItems } from "./grouping.ts";
 import { updateNotice } from "./notice-update.ts";
 import { isWithin, type Matters, type Notification } from "./notification.ts";
+import { createObstacleLines } from "./obstacles.ts";
 import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
 import { withItems, withoutItems, withResponses } from "./transitions.ts";
 
@@ -17,6 +18,7 @@ const keptMs = dayMs;
 /** Returns a function that brings the stored matters in line with the attention list, and returns them. It sends nothing. */
 export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Notification[]> {
   const { clock, picture } = context.runtime;
+  const obstacleLines = createObstacleLines(context);
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
   /** How long that has lasted. The first call starts the count. */
@@ -30,7 +32,8 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
   async function follow(matter: Notification, runs: readonly RunSummary[], now: number): Promise<(matter: Notification) => Notification> {
     if (runs.length > 0) {
       idleSince.delete(matter.id);
-      return (stored) => withoutItems(withRuns(stored, runs), { state: "working", text: workingText(runs), lines: [] }, now);
+      const lines = await obstacleLines(runs);
+      return (stored) => withoutItems(withRuns(stored, runs), { state: "working", text: workingText(runs), lines }, now);
     }
     if (idleMs(matter) < (matter.recurs ? groupingMs : settleMs)) {
       const lines = matter.recurs ? ["This problem has cleared for now, but it has recurred before."] : [];

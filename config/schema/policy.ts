@@ -21,6 +21,11 @@ export const policies = {
   upgrade: section({
     soak: duration("7d").prefault("10m").describe("How long the first machine of a rollout must stay healthy."),
     within: duration("4h").prefault("30m").describe("Timeout for each machine."),
+    waitForJobs: duration("30d")
+      .optional()
+      .describe(
+        "How long a cordoned machine waits for its running Jobs before an upgrade, a configuration change or a firmware update drains it; default: no wait.",
+      ),
     propose: flag
       .optional()
       .describe(

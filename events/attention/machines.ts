@@ -19,6 +19,7 @@ import { nextAction, nextActionOfGroup } from "./next-action.ts";
 import { overdueFunctions } from "./overdue.ts";
 import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
+import { blockedRollouts } from "./rollouts.ts";
 import { silentBmcs } from "./silent.ts";
 import { groupByPlace, isDown, isHeld, isMissed, isOff, mayLackPower, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -47,6 +48,7 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...partlyCarriedOut(site),
     ...leftOffByFunctions(site),
     ...overdueFunctions(site),
+    ...blockedRollouts(site),
     ...marked(site),
     ...runningAgain(site),
     ...halfInstalled(site),

@@ -11,6 +11,7 @@ import { cordonAndDrain } from "../shared/steps/drain.ts";
 import { orBackInService } from "../shared/steps/service.ts";
 import { returnChecked } from "../shared/steps/uncordon-verified.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "../upgrade/steps/small-cluster.ts";
+import { waitForJobsBeforeDrain } from "../upgrade/steps/wait-for-jobs.ts";
 import { applyImage, applySettings } from "./steps/apply.ts";
 import { readApprovedChange, requireSameChange } from "./steps/plan.ts";
 import { drillAgain, isDrillOutdated } from "./steps/power-cycle.ts";
@@ -46,9 +47,10 @@ export default defineRunbook(
       step.endsAs("needless");
       return "it already runs the declared firmware";
     }
-    const proof = await checkBeforeChange(machine, step, ports);
+    const earlyProof = await checkBeforeChange(machine, step, ports);
     const snapshot = await snapshotIfIndispensable(machine, step, ports);
 
+    const proof = (await waitForJobsBeforeDrain(event, step, ports)) ?? earlyProof;
     await cordonAndDrain(machine, step, ports);
     await detachedOrAgreed(machine, step, ports);
     await renewSnapshot(snapshot, step, ports);

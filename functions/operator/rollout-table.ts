@@ -1,5 +1,5 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
-import { counted, humanDuration } from "#events";
+import { counted, humanDuration, present } from "#events";
 import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../shared/rules/upgrade/rollout-plan.ts";
 import { workloadLines } from "../shared/rules/upgrade/rollout-workloads.ts";
 
@@ -17,6 +17,7 @@ export interface Course {
   readonly turns: ReadonlyMap<string, Turn>;
   /** The state to show for the machines that the rollout has not reached. */
   readonly rest: "planned" | "queued" | "not-started";
+  readonly obstacle?: string | undefined;
   readonly now: number;
   readonly soakMs: number;
   /** Estimates how long a machine takes. Used until the first machine has finished. */
@@ -24,11 +25,11 @@ export interface Course {
 }
 
 export function tableOf(course: Course): RolloutTable {
-  const { plan, rest, subject, turns } = course;
+  const { obstacle, plan, rest, subject, turns } = course;
   const asleep = new Set(plan.asleep);
-  const ordered = plan.order.map(({ canary, from, machine, reboots, sick, to }): RolloutRow => {
+  const ordered = plan.order.map(({ canary, from, hasJobs, machine, reboots, sick, to }): RolloutRow => {
     const { note, run, state } = turns.get(machine) ?? { state: rest };
-    const before = turns.has(machine) ? [] : [asleep.has(machine) && "asleep", sick && `sick: ${sick}`];
+    const before = turns.has(machine) ? [] : [asleep.has(machine) && "asleep", hasJobs && "runs Jobs", sick && `sick: ${sick}`];
     const traits = [canary && "canary", reboots && "reboots", ...before];
     const text = note ?? traits.filter(Boolean).join(", ");
     return { machine, from, to, state, ...(text !== "" && { note: text }), ...(run !== undefined && { run }) };
@@ -48,11 +49,11 @@ export function tableOf(course: Course): RolloutTable {
   const time = leftMs !== undefined && `about ${humanDuration(Math.max(1, Math.round(leftMs / 60_000)) * 60_000)}`;
   const progress =
     rest === "planned"
-      ? [counted(total, "machine"), paceOf(plan), time]
+      ? [counted(total, "machine"), paceOf(plan), time, plan.waitForJobs && `plus up to ${plan.waitForJobs} for the Jobs of each machine`]
       : [`${done} of ${total} done`, failed > 0 && `${failed} failed`, time && `${time} left`];
   const says = ordered.length === 0 ? "nothing to do" : progress.filter(Boolean).join(", ");
   const workloads = plan.workloads && rest !== "not-started" && { workloads: workloadLines(plan.workloads) };
-  return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [], ...workloads };
+  return { of: subject.is, rows, done, total, ...present({ leftMs, obstacle }), says, changes: plan.changes ?? [], ...workloads };
 }
 
 /** Describes how many worker Nodes are changed in parallel. Empty if the machines are changed one at a time. */

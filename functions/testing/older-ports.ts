@@ -26,7 +26,12 @@ function complete(ports: Partial<PublicPorts>): never {
     ...ports,
     evictions: evictions && withMissing(evictions, { whyPodsStay }),
     history: history && withMissing(history, { eventAgo: nothing, life: nothing, noteLife: nothing, apiOutageDuringLoss: nothing }),
-    restrictions: withMissing(restrictions, { trials: { of: nothing }, recordCheck: nothing, quarantineForCheck: nothing }),
+    restrictions: withMissing(restrictions, {
+      trials: { of: nothing },
+      recordCheck: nothing,
+      quarantineForCheck: nothing,
+      outForRepair: nothing,
+    }),
     talos: talos && completeTalos(talos),
   } as never;
 }

@@ -21,6 +21,7 @@ import { finishOwnChange } from "./steps/finish-upgrade.ts";
 import { cycledText } from "./steps/hung-reboot.ts";
 import { keepPrevious, restartInto } from "./steps/restart-into.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
+import { type ChangeRequest, waitForJobsBeforeDrain } from "./steps/wait-for-jobs.ts";
 
 /** Apply a rollout's configuration to one machine. Uses Talos's try mode first where possible, and drains only before a reboot. */
 export default defineRunbook(
@@ -63,7 +64,7 @@ export default defineRunbook(
 
     const unapplied = await step.read(unappliedStep, (signal) => readUnapplied(machine, ports, signal));
     const applying = { machine, change, unapplied, isCorrection, cycleIfHung };
-    const wasCycled = await (isCorrection ? correct : changeHealthy)(applying, reboots, step, ports);
+    const wasCycled = await (isCorrection ? correct(applying, reboots, step, ports) : changeHealthy(event, applying, reboots, step, ports));
     await step.emit("compare it anew", driftCheckRequested, { machine });
     return step.endsAs(undefined, resultText(change, reboots, wasCycled));
   },
@@ -82,15 +83,16 @@ async function requireHealthy(machine: string, change: ConfigChange, step: Step,
 }
 
 /** Applies the change to a healthy machine. Returns whether its reboot hung and needed a power cycle. */
-async function changeHealthy(applying: Applying, reboots: boolean, step: Step, ports: Ports): Promise<boolean> {
+async function changeHealthy(event: ChangeRequest, applying: Applying, reboots: boolean, step: Step, ports: Ports): Promise<boolean> {
   const { change, machine } = applying;
-  const proof = await checkBeforeChange(machine, step, ports, { drains: reboots });
+  let proof = await checkBeforeChange(machine, step, ports, { drains: reboots });
   if (!reboots) {
     await tryThenKeep(applying, step, ports);
     await checkInService(proof, step, ports);
     return false;
   }
   const snapshot = await snapshotIfIndispensable(machine, step, ports);
+  proof = (await waitForJobsBeforeDrain(event, step, ports)) ?? proof;
   await cordonAndDrain(machine, step, ports);
   await renewSnapshot(snapshot, step, ports);
   await checkWhenDrained(proof, step, ports);

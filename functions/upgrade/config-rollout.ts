@@ -2,12 +2,13 @@ import { configRolloutRequested, neverNeedless, orderedBy } from "#events";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewConfigRollout } from "../shared/previews/fleet.ts";
 import { passive } from "../shared/rules/traits.ts";
-import { subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { type Planned, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 import { machinesIn } from "../shared/steps/rollout-plan.ts";
 import { digestOf, runningFingerprint } from "./steps/config-change.ts";
 import { needsBootTest, planConfigRollout, questionOf } from "./steps/config-plan.ts";
 import { untilTrialsEnd } from "./steps/config-trial.ts";
 import { rollOut } from "./steps/rollout.ts";
+import { withObstacle } from "./steps/rollout-obstacle.ts";
 
 const subject = subjects["config-rollout"];
 
@@ -15,7 +16,7 @@ const subject = subjects["config-rollout"];
 export default defineRunbook(
   {
     id: "config-rollout",
-    revision: 5,
+    revision: 6,
     on: configRolloutRequested,
     timeout: "30d",
     traits: { operation: "a configuration rollout", startsRuns: true, phrases: passive("configured"), preview: previewConfigRollout },
@@ -24,7 +25,17 @@ export default defineRunbook(
     const { confirm, now = false, pool } = event.data;
     const request = { ...event.data, mayCorrect: event.data.machines !== undefined && orderedBy(event) !== undefined };
     await untilTrialsEnd(() => machinesIn(request, ports).map(({ name }) => name), step, ports);
-    const plan = await step.read(subject.planStep, (signal) => planConfigRollout(request, ports, signal), { timeout: "30m" });
+    const dataFor = (change: Planned) => ({
+      machine: change.machine,
+      digest: digestOf(change),
+      reboot: change.reboots === true,
+      ...(change.corrects && { correction: true }),
+      now,
+      ...(confirm === change.machine && { confirm }),
+    });
+    const makePlan = async (signal: AbortSignal) =>
+      withObstacle(await planConfigRollout(request, ports, signal), { event, subject, dataFor }, ports, signal);
+    const plan = await step.read(subject.planStep, makePlan, { timeout: "30m" });
     if (plan.order.length > 0)
       await step.approve(subject.approvalStep, {
         ask: questionOf(plan, pool),
@@ -38,15 +49,7 @@ export default defineRunbook(
         subject,
         plan,
         now,
-        dataFor: (change) => ({
-          machine: change.machine,
-          digest: digestOf(change),
-          reboot: change.reboots === true,
-          ...(change.corrects && { correction: true }),
-          ...(plan.cycleIfHung && { cycleIfHung: true }),
-          now,
-          ...(confirm === change.machine && { confirm }),
-        }),
+        dataFor: (change) => ({ ...dataFor(change), ...(plan.cycleIfHung && { cycleIfHung: true }) }),
         whyNotCanary: (change) =>
           needsBootTest(change, request) && !change.reboots ? "its canary was skipped, so no reboot has tested the change" : undefined,
         keeps: async ({ machine, to }, signal) => (await runningFingerprint(machine, ports, signal)) === to,

@@ -3,7 +3,7 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewKubernetesUpgrade } from "../shared/previews/fleet.ts";
 import { passive } from "../shared/rules/traits.ts";
 import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "../shared/steps/dispatch.ts";
-import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./steps/kubernetes.ts";
+import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst, whySkipped } from "./steps/kubernetes.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at
@@ -12,7 +12,7 @@ import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } 
 export default defineRunbook(
   {
     id: "kubernetes-upgrade",
-    revision: 6,
+    revision: 7,
     on: kubernetesUpgradeRequested,
     timeout: "48h",
     traits: { operation: "a Kubernetes upgrade", startsRuns: true, phrases: passive("upgraded"), preview: previewKubernetesUpgrade },
@@ -35,13 +35,19 @@ export default defineRunbook(
     const unpulled = await step.run("pull all images", pull, { timeout: "1h", planned: {} });
     requireControlPlaneImages(unpulled, ports);
 
+    const skipped: Record<string, string> = {};
     for (const { component, machine } of awake.filter((one) => !(one.machine in unpulled))) {
       const name = `${component} on ${machine}`;
       if (!now) await untilQuietHoursEnd(name, step, ports);
+      const why = await step.read(`Check whether to skip ${name}`, () => whySkipped(machine, component, ports));
+      if (why !== null) {
+        skipped[machine] = why;
+        continue;
+      }
       const data = { component, machine, version, now };
       await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }
-    const left = await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }));
+    const left = await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled, ...skipped }));
     return step.endsAs(undefined, `Kubernetes ${plan.from === version ? "" : `${plan.from} to `}${version}${except(left)}`);
   },
 );

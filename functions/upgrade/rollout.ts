@@ -4,12 +4,13 @@ import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewRollout } from "../shared/previews/fleet.ts";
 import { readWorkloads } from "../shared/probes/rollout-workloads.ts";
 import { passive } from "../shared/rules/traits.ts";
-import { type RolloutPlan, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
+import { type Planned, type RolloutPlan, subjects } from "../shared/rules/upgrade/rollout-plan.ts";
 import { workloadsText } from "../shared/rules/upgrade/rollout-workloads.ts";
-import { canariesText, cycleText, paceText, planRollout } from "../shared/steps/rollout-plan.ts";
+import { canariesText, cycleText, paceText, planRollout, waitsText } from "../shared/steps/rollout-plan.ts";
 import { changesText } from "../shared/steps/system-question.ts";
 import { runningAnywhere } from "./steps/moved.ts";
 import { rollOut } from "./steps/rollout.ts";
+import { withObstacle } from "./steps/rollout-obstacle.ts";
 import { examineForRollout } from "./steps/upgrade-plan.ts";
 
 const subject = subjects.rollout;
@@ -18,14 +19,24 @@ const subject = subjects.rollout;
 export default defineRunbook(
   {
     id: "rollout",
-    revision: 6,
+    revision: 7,
     on: rolloutRequested,
     timeout: "30d",
     traits: { operation: "a Talos rollout", startsRuns: true, phrases: passive("upgraded"), preview: previewRollout },
   },
   async ({ event, step, ports }) => {
     const { cold = false, now = false, pool } = event.data;
-    const plan = await step.read(subject.planStep, (signal) => planUpgrades(event.data, ports, signal), { timeout: "10m" });
+    const dataFor = ({ machine, schematic, to }: Planned, isCanary: boolean) => ({
+      machine,
+      version: to,
+      schematic,
+      cold: cold || isCanary,
+      reason: "rollout",
+      now,
+    });
+    const makePlan = async (signal: AbortSignal) =>
+      withObstacle(await planUpgrades(event.data, ports, signal), { event, subject, dataFor }, ports, signal);
+    const plan = await step.read(subject.planStep, makePlan, { timeout: "10m" });
     const isAsked = plan.order.length > (event.data.ask ? 0 : 1);
     if (isAsked)
       await step.approve(subject.approvalStep, {
@@ -43,15 +54,7 @@ export default defineRunbook(
         subject,
         plan,
         now,
-        dataFor: ({ machine, schematic, to }, isCanary) => ({
-          machine,
-          version: to,
-          schematic,
-          cold: cold || isCanary,
-          ...consent,
-          reason: "rollout",
-          now,
-        }),
+        dataFor: (planned, isCanary) => ({ ...dataFor(planned, isCanary), ...consent }),
         keeps: async ({ machine, to }, signal) => (await runningAnywhere(machine, ports, signal)).version === to,
       },
       step,
@@ -69,5 +72,5 @@ function questionOf(plan: RolloutPlan, pool: string | undefined): string {
   const { length } = plan.order;
   const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
   const what = length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canariesText(plan)}`;
-  return `Upgrade ${what}?${paceText(plan)}${workloadsText(plan)}${cycleText(plan)}${changesText(plan)}`;
+  return `Upgrade ${what}?${waitsText(plan)}${paceText(plan)}${workloadsText(plan)}${cycleText(plan)}${changesText(plan)}`;
 }

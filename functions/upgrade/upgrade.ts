@@ -1,4 +1,4 @@
-import { type Step, upgradeRequested } from "#events";
+import { DeviceError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../shared/define/define.ts";
 import { defineRunbook } from "../shared/define/runbook.ts";
 import { previewUpgrade } from "../shared/previews/changes.ts";
@@ -10,7 +10,9 @@ import { forfeitLeadership } from "../shared/steps/etcd.ts";
 import { pullInstaller } from "../shared/steps/pull.ts";
 import { untaint } from "../shared/steps/service.ts";
 import type { Taken } from "../shared/steps/snapshot.ts";
+import { prefixed } from "../shared/steps/steps.ts";
 import { failIfMisconfigured } from "../shared/steps/talos-health.ts";
+import { removeOwnCordon } from "../shared/steps/uncordon.ts";
 import { returnChecked, uncordonWhenBack } from "../shared/steps/uncordon-verified.ts";
 import { finishUpgrade, noteProvenSystem, notStartedCold } from "./steps/finish-upgrade.ts";
 import { cycledText } from "./steps/hung-reboot.ts";
@@ -20,6 +22,7 @@ import { reportRollback, waitForRollback } from "./steps/rollback.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./steps/small-cluster.ts";
 import { type Outcome, requireServing, requireUpgraded, type Started, waitForOutcome } from "./steps/upgrade.ts";
 import { type UpgradePlan, wakeAndPlan } from "./steps/upgrade-plan.ts";
+import { type ChangeRequest, waitForJobsBeforeDrain } from "./steps/wait-for-jobs.ts";
 
 /** Upgrade Talos on one machine: drain it, install the new version beside the running one, reboot and verify it. */
 export default defineRunbook(
@@ -58,7 +61,8 @@ export default defineRunbook(
     // After a wake, the run needs a `Step` that knows that the cordon from the sleep is gone.
     const { step } = plan;
 
-    const preparation = await prepareWhileServing(machine, plan, step, ports);
+    const early = await prepareWhileServing(machine, plan, step, ports);
+    const preparation = await waitForJobs(event, plan, early, step, ports);
     await drainForReboot(machine, preparation, step, ports);
     const reboot = await installAndReboot(request, plan, preparation, step, ports);
     const outcome = await waitForUpgradeOrRollback(request, plan, reboot, step, ports);
@@ -94,11 +98,32 @@ function endWithoutUpgrade({ cold }: Request, version: string, step: Step): stri
 /** Does the slow work that may fail before any pod is evicted. An etcd snapshot is taken if etcd cannot run without this machine. */
 async function prepareWhileServing(machine: string, { target }: UpgradePlan, step: Step, ports: Ports): Promise<Preparation> {
   const expected = await checkBeforeChange(machine, step, ports);
-  const pull = (signal: AbortSignal): Promise<string> => ports.talos.of(machine).pullImage(target.image, signal);
-  const image = await pullInstaller(target.image, pull, step);
+  const image = await pullOn(machine, target.image, step, ports);
   const etcdSnapshot = await snapshotIfIndispensable(machine, step, ports);
   return { expected, image, etcdSnapshot };
 }
+
+/** Waits as `upgrade.waitForJobs` says. Talos deletes unused images, so the installer is pulled again after a wait. */
+async function waitForJobs(
+  event: ChangeRequest,
+  { target }: UpgradePlan,
+  early: Preparation,
+  step: Step,
+  ports: Ports,
+): Promise<Preparation> {
+  const { machine } = event.data;
+  const expected = await waitForJobsBeforeDrain(event, step, ports);
+  if (!expected) return early;
+  try {
+    return { ...early, expected, image: await pullOn(machine, target.image, prefixed(step, "again: "), ports) };
+  } catch (error) {
+    if (error instanceof DeviceError || error instanceof TerminalError) await removeOwnCordon(machine, step, ports);
+    throw error;
+  }
+}
+
+const pullOn = (machine: string, image: string, step: Step, { talos }: Ports): Promise<string> =>
+  pullInstaller(image, (signal) => talos.of(machine).pullImage(image, signal), step);
 
 async function drainForReboot(machine: string, { etcdSnapshot, expected }: Preparation, step: Step, ports: Ports): Promise<void> {
   await cordonAndDrain(machine, step, ports);

@@ -25,6 +25,7 @@ export const rolloutTable = named(
         .exactOptional()
         .describe("an estimate from the finished machines, or else from boot times; absent after the rollout ends or a machine fails"),
       says: z.string().describe("`done`, `total` and `leftMs` as display text; a plan also says how many workers change at a time"),
+      obstacle: text.describe("what the rollout is waiting for; in a plan, what would delay or stop its start"),
       changes: rows({ machines: z.array(z.string()), lines: z.array(z.string()) }).describe(
         "what changes besides `from` and `to`, without secrets; machines with the same lines are grouped",
       ),

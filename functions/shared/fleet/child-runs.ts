@@ -1,4 +1,5 @@
 import {
+  type CloudEvent,
   createReservations,
   createSlot,
   type Entry,
@@ -11,9 +12,12 @@ import {
   memoize,
   type OutcomeCode,
   outcomeOfEnd,
+  planEvent,
   type RunStatus,
   type RunSummary,
   type Runs,
+  type RuntimeContext,
+  readJournal,
   runIdOf,
   runOfSource,
   sourceOfRun,
@@ -38,8 +42,14 @@ export interface ChildRuns {
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
-  /** The event that started an open run. */
-  eventOf(run: string): Promise<RunSummary["event"] | undefined>;
+  /** The state of a run; `undefined` before it has started, and after it has ended. */
+  openRun(run: string): Promise<RunSummary | undefined>;
+  /** Like `openRun`, for the run that emitted this event. */
+  openParent(event: { readonly source: string }): Promise<RunSummary | undefined>;
+  /** The journal of a child run. */
+  journalOf(run: string, event: EventDefinition): Promise<readonly Entry[]>;
+  /** What would delay or stop a child run, according to its plan, if the run of the event `parent` started it now. */
+  obstacle(parent: CloudEvent<unknown>, event: EventDefinition, data: object): Promise<string | undefined>;
   /** Whether a run for this event is cancelled when its parent stops waiting for it. */
   endsWithTimeout(event: EventDefinition): boolean;
   /** The guard that holds a run back now. */
@@ -83,6 +93,9 @@ function createApprovalReader({ log }: EventStore): (subject: string) => Promise
   };
 }
 
+/** The name of the step that starts a child run again. An approval of the first attempt covers the second. */
+export const secondAttempt = (emitted: string): string => `${emitted} (2)`;
+
 /** @param functionOf the function that works on events of this type */
 export function createChildRuns(options: {
   site: string;
@@ -90,6 +103,8 @@ export function createChildRuns(options: {
   store: EventStore;
   functionOf: (event: EventDefinition) => Pick<FunctionSpec, "id">;
   now: () => number;
+  /** Plans child runs. It is a function, because the worker is created after its ports. */
+  runtime?: () => RuntimeContext;
 }): ChildRuns {
   const { now, site, runs, store } = options;
   // A turn ends only with its run: quiet hours can stretch a rollout over months.
@@ -97,8 +112,35 @@ export function createChildRuns(options: {
   const readApprovals = createApprovalReader(store);
   const idOf: ChildRuns["idOf"] = (by, emitted, event) =>
     runIdOf(site, options.functionOf(event).id, sourceOfRun(site, by), stableId(by, emitted));
+  const openRun: ChildRuns["openRun"] = async (run) => {
+    const summary = await runs.unfinished(run);
+    return summary?.status === "finished" ? undefined : summary;
+  };
   return {
     idOf,
+    openRun,
+    async openParent({ source }) {
+      const parent = runOfSource(site, source);
+      return parent === undefined ? undefined : await openRun(parent);
+    },
+    journalOf: async (run, event) => (await readJournal(store, journalSubject(options.functionOf(event).id, run))).entries,
+    async obstacle({ lsactor, source }, event, data) {
+      const request = {
+        type: event.type,
+        data,
+        source,
+        origin: "operator",
+        lsowner: "lightsout",
+        ...(lsactor && { actor: lsactor }),
+      } as const;
+      const runtime = options.runtime?.();
+      if (!runtime) return undefined;
+      // A site's hooks on the same event cannot stop the child run, so they are not planned.
+      const [plan] = await planEvent({ ...runtime, specs: runtime.specs.filter(({ own }) => own !== "added") }, request);
+      const verdicts = plan?.steps.flatMap((step) => step.verdicts ?? []) ?? [];
+      // After its first action, a plan works with assumed results, so an error there proves nothing.
+      return verdicts.length === 0 ? plan?.fails : verdicts.find(({ says }) => says !== "allow" && says !== "ask")?.reason;
+    },
     async ended(by, emitted, event) {
       const run = idOf(by, emitted, event);
       const open = await runs.unfinished(run);
@@ -111,12 +153,11 @@ export function createChildRuns(options: {
       return { run, status: last.status, ...(code && { code }), reason: last.reason ?? last.status };
     },
     endsWithTimeout: (event) => traitsOf(options.functionOf(event)).ifParentTimesOut === "cancel",
-    eventOf: async (run) => (await runs.unfinished(run))?.event,
     heldBy: async (run) => (await runs.unfinished(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
     async agreed({ source, id }, given) {
       const by = runOfSource(site, source);
-      if (by === undefined || id !== stableId(by, given.emitted)) return undefined;
+      if (by === undefined || ![given.emitted, secondAttempt(given.emitted)].some((name) => id === stableId(by, name))) return undefined;
       const summary = await runs.unfinished(by);
       if (summary?.function !== given.function) return undefined;
       const journal = await readApprovals(summary.subject);

@@ -1,5 +1,6 @@
 import type { CheckState } from "#adapters/checks/port.ts";
 import type { Inventory, Trust } from "#adapters/inventory/port.ts";
+import type { OutForRepair } from "#adapters/operator/port.ts";
 import type { Clock } from "#events";
 import {
   createClaims,
@@ -26,6 +27,7 @@ import { storeResult, verdictOf } from "../records/checks.ts";
 import { createFlashes, type Flashes } from "../records/firmware.ts";
 import { createRemovals, type Removals } from "../records/removal.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
+import { outForRepairOf } from "../rules/out-for-repair.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
 
@@ -36,6 +38,8 @@ export interface MachineRestrictions {
     machine: string,
     purpose?: { readonly isCorrection?: boolean | undefined; readonly isColdStart?: boolean | undefined },
   ): Promise<string | undefined>;
+  /** Whether a hold or a quarantine has taken the machine out for repair. It reads neither the Node nor the GPUs. */
+  outForRepair(machine: string): Promise<OutForRepair | undefined>;
   /** Ends a quarantine for a failed boot or check. Such a quarantine does not prevent applying a corrected configuration. */
   endCorrectableQuarantine(machine: string): Promise<void>;
   /** Ends the quarantine that this run has caused, and no other. */
@@ -136,6 +140,13 @@ export function createRestrictions(options: {
         { hold, annotated: annotationText(node, now()), entry: isCorrection ? withoutCorrectable(entry) : entry },
         "may be woken",
       );
+    },
+    async outForRepair(machine) {
+      const place = inventory.machine(machine);
+      const [stored, noted, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
+      const reason = annotationText(noted, now());
+      const hold = stored ?? (reason === undefined ? undefined : { by: "its Node", reason });
+      return outForRepairOf({ entry, hold, node: undefined, gpus: undefined });
     },
     hasOldEtcd: async (machine) => (await ledger.of(machine)).oldEtcd !== undefined,
     async setOldEtcd(machine, oldEtcd) {

@@ -30,7 +30,7 @@ export async function approvedWorkloads(
   run: string,
   { childRuns }: Partial<Pick<PublicPorts, "childRuns">>,
 ): Promise<readonly string[]> {
-  const event = await childRuns?.eventOf?.(run);
+  const event = (await childRuns?.openRun?.(run))?.event;
   const rollout = Object.entries(subjects).find(([, subject]) => subject.event.type === event?.type);
   if (!event || !rollout) return [];
   const [id, { approvalStep, childStep }] = rollout;

@@ -178,3 +178,21 @@ export const manualRebootStep = "waiting for you to reboot it from inside";
 /** Whether a run is in `manualRebootStep`, so that its machine is expected to stop responding. */
 export const awaitsManualReboot = (entries: readonly Entry[]): boolean =>
   entries.findLast((entry) => "step" in entry && entry.step === manualRebootStep)?.is === "waiting";
+
+/** The steps in which a cordoned machine waits because of `upgrade.waitForJobs`. A repeated step has a number after its name. */
+export const jobWaitSteps = {
+  jobs: "Wait for the running Jobs to end",
+  health: "Wait for a healthy cluster before the drain",
+  quiet: "Wait for the end of quiet hours before the drain",
+} as const;
+
+export const isJobWait = (step = ""): boolean => Object.values(jobWaitSteps).some((name) => step.startsWith(name));
+
+/** Whether a run has waited for Jobs, and has not acted since. */
+export function hasOnlyWaitedForJobs(entries: readonly Entry[]): boolean {
+  const last = entries.findLast((entry) => entry.is === "intent" || (entry.is === "waiting" && isJobWait(entry.step)));
+  return last?.is === "waiting";
+}
+
+/** The step of a rollout that has had a failure. Its machines that still wait for Jobs then return to service. */
+export const rolloutStoppingStep = "Wait for the machines in progress, and then stop";

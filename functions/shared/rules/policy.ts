@@ -11,6 +11,8 @@ export interface Policy {
     readonly within: Duration;
     /** How many worker nodes may be unavailable at a time during a rollout. Default 1. */
     readonly maxUnavailable?: MaxUnavailable | undefined;
+    /** How long a cordoned machine waits for its Jobs before it is drained. Default: it does not wait. */
+    readonly waitForJobs?: Duration | undefined;
     /** Whether Lightsout proposes a rollout when the declared version or configuration changes. */
     readonly propose?: boolean | undefined;
     /** The settings that pools override for their own machines, by pool name. */

@@ -20,7 +20,7 @@ import {
 import { incidentOf, isCorrection, isEmitted, isPlanned, obeysQuietHours } from "./acts.ts";
 import type { RunbookId } from "./descriptions.ts";
 import { isApplyingFirmware } from "./firmware/journal.ts";
-import { fieldsOf, foundOff, installerStep, isInTrial, plugInWait } from "./journals.ts";
+import { fieldsOf, foundOff, installerStep, isInTrial, isJobWait, plugInWait } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
 import { type Traits, traitsById, traitsOf } from "./traits.ts";
 
@@ -88,6 +88,7 @@ function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (isSickRepair(builtinTypeOf(by.event)) && yieldsToRepair(by, holder)) return true;
   if (waitsForTurn(holder) && passesTurn(by)) return true;
+  if (waitsForJobs(holder) && by.function !== "wake" && cannotWait(by)) return true;
   if (waitsForQuiet(holder.entries) || waitsForLimit(holder)) return cannotWait(by);
   // A sleep yields to a wake until the sleep has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
@@ -310,6 +311,12 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   const last = lastProgress(entries);
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
+}
+
+/** Whether a run has only cordoned its machine, and waits because of `upgrade.waitForJobs`. That may take days. */
+function waitsForJobs({ entries }: Rival): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && isJobWait(last.step);
 }
 
 /** Whether a run waits for healthy storage, which may take until the recovery of its own machine. */

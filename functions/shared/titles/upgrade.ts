@@ -89,6 +89,7 @@ export const upgradeTitles: TitleTable = {
     "keep its old configuration in memory": "Keep the previous configuration in memory",
     "drop its old configuration from memory": "Drop the previous configuration from memory",
     "check that its old configuration is in memory": "Check that the previous configuration is available",
+    "read upgrade.waitForJobs": "Check whether to wait for Jobs",
     "note its boot": "Record the boot ID",
     "check what it runs now": "Read the running configuration",
     "keep {name} awake": "Keep $1 awake",
@@ -101,6 +102,7 @@ export const upgradeTitles: TitleTable = {
   },
   variants: {
     "{step} after pause {number}": "$1",
+    "before its Jobs end: {step}": "$1 (to let its Jobs end)",
     "the canary {name}: {step}": "$2 (canary $1)",
     "its reboot hangs: {step}": "$1 (hung reboot)",
     "restore its old configuration: {step}": "$1 (rollback)",

@@ -202,3 +202,16 @@ test.each([
   await rig.until("it serves", serves);
   expect([sent("flash"), box.firmware.bios]).toEqual([uploads, bios.version]);
 });
+
+test("with upgrade.waitForJobs, a machine is not flashed while its Job runs", async () => {
+  const { box, plan, rig, sent } = await startFirmwareSite({ bios });
+  rig.world.policy.upgrade = { ...rig.world.policy.upgrade, waitForJobs: "1h" };
+  box.pods = [{ name: "train-0", owner: "Job/train" }];
+  const { obstacle, run } = await plan();
+  await rig.answer(run, true);
+  await rig.pass(5);
+  expect([obstacle, box.node.unschedulable, box.pods.length, sent("flash")]).toEqual([undefined, true, 1, 0]);
+  // A power cycle takes the machine over. The rollout's approval also covers the second attempt.
+  await rig.say("power-cycle", { machine });
+  expect([await rig.ended(run), sent("flash"), box.node.unschedulable]).toEqual(["ok", 1, false]);
+});

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { createBus, type EventStore, stableId, upgradeRequested } from "#events";
 import type { ChildRuns } from "#functions/shared/fleet/child-runs.ts";
+import { noChildRuns } from "#functions/testing/memory-ports.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
 import rollout from "#functions/upgrade/rollout.ts";
 import { agreeing, notTheSameLookAgain } from "../everywhere.ts";
@@ -16,9 +17,7 @@ interface Scene {
 
 /** Every machine that is asked to is brought to its version at once, by a run that is not shown. */
 const childRunsOf = (world: FakeWorld, store: EventStore): ChildRuns => ({
-  agreed: async () => undefined,
-  heldBy: async () => undefined,
-  isTurnOf: async () => true,
+  ...noChildRuns,
   idOf: () => "child",
   async ended(by, emitted) {
     const bus = createBus(store, [upgradeRequested]);

@@ -12,6 +12,8 @@ interface Story {
   readonly path: readonly [from: string, to: string];
   /** It is the whole cluster, whose API is away while it restarts. */
   readonly isAlone?: true;
+  /** It runs a Job that outlasts this wait. */
+  readonly waitForJobs?: "20s";
   readonly faults?: Partial<TalosFaults>;
   /** How the run ends without a crash. */
   readonly ends: "ok" | "failed";
@@ -27,6 +29,7 @@ interface Scene {
 const path = ["v1.13.9", "v1.14.0"] as const;
 const stories: readonly (readonly [what: string, how: "crash" | "stop", story: Story])[] = [
   ["a worker", "crash", { machine: "gpu-02", path, ends: "ok", reboots: 1 }],
+  ["a worker that waits for a Job", "crash", { machine: "gpu-02", path, waitForJobs: "20s", ends: "ok", reboots: 1 }],
   ["a worker", "stop", { machine: "gpu-02", path, ends: "ok", reboots: 1 }],
   ["a worker whose answers are lost", "stop", { machine: "gpu-02", path, faults: { losesAnswers: true }, ends: "ok", reboots: 1 }],
   [
@@ -49,7 +52,10 @@ test.each(stories)(
   },
 );
 
-async function everywhere({ isAlone, machine, path: [from, to], faults = {} }: Story, how: "crash" | "stop"): Promise<History<Scene>[]> {
+async function everywhere(
+  { isAlone, machine, path: [from, to], faults = {}, waitForJobs }: Story,
+  how: "crash" | "stop",
+): Promise<History<Scene>[]> {
   return crashEverywhere<Scene>(
     upgrade,
     {
@@ -61,7 +67,8 @@ async function everywhere({ isAlone, machine, path: [from, to], faults = {} }: S
         const world = createFakeWorld(clock, { machines: machines.filter(({ name }) => !isAlone || name === machine), etcd: true });
         const box = world.machine(machine);
         Object.assign(box.system.faults, faults);
-        box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];
+        box.pods = [{ name: "train-0", owner: waitForJobs ? "Job/train" : "StatefulSet/train" }];
+        world.policy.upgrade = { ...world.policy.upgrade, waitForJobs };
         world.api.drainMs = 2000;
         return { world, store };
       },

@@ -109,6 +109,16 @@ test("upgrades one component after another on the control planes, then the kubel
   expect(await rig.runtime.reservations.uses("machine/cp-01")).toEqual([]);
 });
 
+test("skips a worker that is held after the plan", async () => {
+  const rig = await start();
+  const run = await begin(rig);
+  await rig.answer(run, true);
+  await rig.say("hold-requested", { scope: "machine", name: "gpu-01", reason: "mainboard" });
+  expect(await rig.ended(run)).toBe("ok");
+  expect(applied(rig).slice(3)).toEqual(["gpu-01 0", "gpu-02 1"]);
+  expect((await rig.journal(run)).at(-1).result).toContain("left for later: gpu-01");
+});
+
 test("works on one machine at a time", async () => {
   const rig = await start();
   const run = await begin(rig);

@@ -36,7 +36,8 @@ interface PublicTalosMachines extends Omit<TalosMachines, "of"> {
 }
 
 interface PublicRestrictions extends Optional<Omit<MachineRestrictions, "fences">, "endCorrectableQuarantine" | "endQuarantineOf"
-    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn" | "isObserved"> {
+    | "quarantineForCheck" | "recordCheck" | "removals" | "flashes" | "trials" | "recentBmcRestart" | "parkedRunOn" | "isObserved"
+    | "outForRepair"> {
   readonly fences?: Optional<Fences, "noteFenced" | "distrusts" | "noteDisplaced" | "wasBlocklisted">;
 }
 
@@ -54,7 +55,7 @@ export interface ExtendedPorts {
     | "kubernetesPatch">;
   readonly storage: Optional<Storage, "lostWithNode" | "removalEffects" | "devices" | "wipeWarning">;
   readonly kubeconfig: Optional<Kubeconfig, "isMissing">;
-  readonly childRuns: Optional<ChildRuns, "endsWithTimeout" | "eventOf">;
+  readonly childRuns: Optional<ChildRuns, "endsWithTimeout" | "openRun" | "openParent" | "journalOf" | "obstacle">;
   readonly shed: Optional<Shed, "whyNoColdStart">;
   readonly drills: Optional<Drills, "failForceOff">;
   readonly restrictions: PublicRestrictions;

@@ -1,10 +1,22 @@
-import { configApplyRequested, type EventDefinition, firmwareUpdateRequested, listed, upgradeRequested } from "#events";
+import {
+  configApplyRequested,
+  type Duration,
+  type EventDefinition,
+  firmwareUpdateRequested,
+  listed,
+  type OutcomeCode,
+  type RunStatus,
+  upgradeRequested,
+} from "#events";
 import type { MaxUnavailable, Policy } from "../policy.ts";
 import type { RolloutWorkloads } from "./rollout-workloads.ts";
 import type { Placed } from "./waves.ts";
 
 /** One machine that a rollout will change. */
-export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks" | "sick" | "offender" | "corrects" | "atBoot"> & {
+export type Planned = Pick<
+  Placed,
+  "machine" | "role" | "profile" | "canary" | "soaks" | "sick" | "offender" | "corrects" | "atBoot" | "hasJobs"
+> & {
   /** Versions of Talos, or the fingerprints of configurations. */
   readonly from: string;
   readonly to: string;
@@ -41,8 +53,21 @@ export type RolloutPlan = {
   readonly left: { readonly [machine: string]: string };
   /** The machines in `left` that are unhealthy. They count against `maxUnavailable`. */
   readonly broken?: readonly string[];
+  /** The setting `upgrade.waitForJobs`. */
+  readonly waitForJobs?: Duration;
   /** What the rollout would wait for if it started now. */
   readonly obstacle?: string;
+};
+
+/** How the run of one machine has ended, as its rollout records it. */
+export type MachineEnd = {
+  readonly machine: string;
+  readonly run: string;
+  readonly status: RunStatus | "parked";
+  readonly code?: OutcomeCode;
+  readonly reason: string;
+  /** Why the rollout continues although the run did not succeed. `unchanged`: the run was called off while it waited for Jobs. */
+  readonly excuse?: "held" | "unchanged";
 };
 
 /** The kind of change that a rollout makes. The rollout's progress table is built from its journal, using these step names. */
@@ -91,6 +116,7 @@ export const subjects = {
 export const rolloutSteps = {
   against: (machine: string): string => `what speaks against ${machine}`,
   healthy: (machine: string): string => `${machine} is healthy`,
+  held: (machine: string): string => `Check whether ${machine} is held`,
   healthyStill: (machine: string): string => `${machine} is healthy still`,
 };
 

@@ -7,6 +7,8 @@ export interface RolloutMachine {
   readonly sick?: string;
   /** The machine has had repeated unplanned outages, so it goes last and is never a canary. */
   readonly offender?: true;
+  /** The machine ran Jobs when the plan was made, so it follows the idle machines of its stage. */
+  readonly hasJobs?: true;
   /** The machine is broken, and the change is meant to fix it. Such a machine goes first, and is not a canary. */
   readonly corrects?: true;
   /** The changed settings that Talos accepts now, and reads only at boot. */
@@ -31,7 +33,7 @@ export interface Placed extends RolloutMachine {
 export function wavesOf<Member extends RolloutMachine>(given: readonly Member[]): (Member & Placed)[] {
   // An unhealthy machine is a poor test of a version, and its failure would block the machines after it.
   const rank = ({ offender, sick }: Member): number => (offender ? 2 : Number(sick !== undefined));
-  const members = given.toSorted((a, b) => rank(a) - rank(b));
+  const members = given.toSorted((a, b) => rank(a) - rank(b) || Number(a.hasJobs ?? false) - Number(b.hasJobs ?? false));
   const byKind = Map.groupBy(
     members.filter(({ corrects }) => !corrects),
     kindOf,
