@@ -13,7 +13,9 @@ export interface Reading {
 
 /** What decides between two readings. */
 export interface Context {
-  readonly isExport: boolean;
+  readonly hasOtherColumns: boolean;
+  /** The columns that an inventory tool has written. */
+  readonly exported: ReadonlySet<Column>;
   /** The keys of `ups`. */
   readonly upsNames: readonly string[];
   /** Asked before a marker such as `tbd` is read as a name. */
@@ -30,15 +32,16 @@ export function settle(cell: string, column: Column, value: Reading["value"], co
   return { ...reading, warning: { why: "is read as text, not as a formula", fix } };
 }
 
-function settleMarker(cell: string, column: Column, { isExport, mayKeepMarker }: Context): Reading {
+function settleMarker(cell: string, column: Column, { exported, hasOtherColumns, mayKeepMarker }: Context): Reading {
   const text = bare(cell);
   const isWord = canBeName(text, column);
   if (isWord && isMarkedText(cell) && mayKeepMarker()) return { value: column.kind === "list" ? [text] : text };
   // None is also a usual value of BIOS settings.
-  if (isExport && isProgramMarker(text) && !(text === "None" && column.name.startsWith("firmware.settings."))) return { value: undefined };
+  if (hasOtherColumns && isProgramMarker(text) && !(text === "None" && column.name.startsWith("firmware.settings.")))
+    return { value: undefined };
   const fix = `Leave the cell empty for no ${column.name}${isWord ? `, or write '${text} if that is its name` : ""}`;
   // No release has read these words of an export as names.
-  const isName = !isExport && isLikelyName(text, column) && mayKeepMarker();
+  const isName = !exported.has(column) && isLikelyName(text, column) && mayKeepMarker();
   return { value: isName ? text : undefined, warning: { why: isName ? "is read as a name" : "is read as empty", fix } };
 }
 

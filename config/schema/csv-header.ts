@@ -1,7 +1,16 @@
 import { shown } from "#adapters/values.ts";
 import { type Csv, findHeader, type Row, readCsv } from "./csv.ts";
 import { bare } from "./csv-cells.ts";
-import { type Column, type ColumnNames, columnNamed, createNaming, howToIgnore, insteadOfSection, misspelling } from "./csv-columns.ts";
+import {
+  type Column,
+  type ColumnNames,
+  columnNamed,
+  createNaming,
+  folded,
+  howToIgnore,
+  insteadOfSection,
+  misspelling,
+} from "./csv-columns.ts";
 
 /** Reports something at an offset of the text. */
 export type Report = (offset: number, path: string, message: string, fix: string) => void;
@@ -25,8 +34,18 @@ export const firstLine = "The first line must be a header with name and other ma
 
 export const isRead = (column: Columns[number] | undefined): column is Column => typeof column === "object";
 
-/** Whether the file was not written for Lightsout. */
-export const isExport = (columns: Columns): boolean => columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
+/** Whether the file has columns that were not written for Lightsout. That only makes it more tolerant: no valid cell changes its meaning. */
+export const hasOtherColumns = (columns: Columns): boolean =>
+  columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
+
+const toolHeader = /^(site|tenant|manufacturer|devicetype|serialnumber|ipaddress)$/;
+
+/** Whether a column comes from NetBox or Nautobot. One that is spelled exactly like its key never does, whatever the other columns are. */
+export function isExported({ cells }: Row, index: number, key: string): boolean {
+  const names = cells.map(folded);
+  const isFromTool = names.includes("statusname") || (names.includes("status") && names.some((name) => toolHeader.test(name)));
+  return isFromTool && cells[index] !== key;
+}
 
 /** How a header is read. */
 export interface HeaderOptions {
@@ -104,10 +123,18 @@ export function isComment({ cells }: Row, { header, nameAt }: Sheet): boolean {
   return nameAt === 0 || !cells[nameAt] || (first.startsWith("# ") && cells.length < (header?.cells.length ?? 0));
 }
 
-/** Whether a line has only a spreadsheet's totals, or a database's count of rows. In a file of our own, a machine may be called `sum`. */
-export function isTotal({ cells }: Row, { columns = [], nameAt }: Sheet): boolean {
-  const first = cells.findIndex((cell) => cell !== "");
-  if (first === nameAt && /^[a-z]+$/.test(cells[first] ?? "") && !isExport(columns)) return false;
-  const isLabel = /^((grand |sub)?totals?|sum|summe|gesamt|\(\d+ rows?\))( \(.*\))?:?$/i.test(cells[first] ?? "");
-  return isLabel && cells.slice(first + 1).every((cell) => /^(\d[\d,.' ]*( ?k?W)?)?$/.test(cell) && !/^(\d+\.){3}\d+$/.test(cell));
+/** Whether a line has only a spreadsheet's totals, or a database's count of rows. */
+export function isTotal(row: Row, { columns = [], header, nameAt, rows }: Sheet): boolean {
+  const { cells } = row;
+  const isLabel = (cell = ""): boolean => /^((grand |sub)?totals?|sum|summe|gesamt|\(\d+ rows?\))( \(.*\))?:?$/i.test(cell);
+  // A remark neither makes a total of a machine, nor a machine of a total.
+  const filled = [...cells.keys()].filter((index) => cells[index] !== "" && !(columns[index] === "unread" && cells[nameAt]));
+  const [first = -1, ...others] = filled;
+  const hasCountAsName = /^\d+$/.test(cells[nameAt] ?? "") && cells.slice(0, nameAt).some(isLabel);
+  if (!isLabel(cells[first]) && !hasCountAsName) return false;
+  // A machine may be called `sum`. A total has figures, and machines above it.
+  const mayBeName = first === nameAt && /^[a-z]+$/.test(cells[first] ?? "") && !(header && isExported(header, nameAt, "name"));
+  if (mayBeName && (others.length === 0 || row === rows[0])) return false;
+  const isFigure = (cell = ""): boolean => /^\d[\d,.' ]*( ?k?W)?$/.test(cell) && !/^(\d+\.){3}\d+$/.test(cell);
+  return others.every((index) => isFigure(cells[index]));
 }

@@ -3,7 +3,7 @@ import type { Row } from "./csv.ts";
 import { type Context, settle } from "./csv-ambiguous.ts";
 import { bare, readCell, roleIn } from "./csv-cells.ts";
 import { type Column, howToIgnore } from "./csv-columns.ts";
-import { type Columns, isExport, isRead, type Report } from "./csv-header.ts";
+import { type Columns, hasOtherColumns, isExported, isRead, type Report } from "./csv-header.ts";
 import { findSlipped } from "./csv-slipped.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import { writtenMachine } from "./machine.ts";
@@ -45,7 +45,14 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
       (one, other) => Number(one.column.isNew ?? false) - Number(other.column.isNew ?? false) || one.column.rank - other.column.rank,
     );
   const width = columns.findLastIndex((column) => column !== "unnamed") + 1;
-  const context: Context = { isExport: isExport(columns), upsNames: isRawMap(config.ups) ? Object.keys(config.ups) : [], mayKeepMarker };
+  const context: Context = {
+    hasOtherColumns: hasOtherColumns(columns),
+    exported: new Set(ranked.flatMap(({ column, index }) => (isExported(header, index, column.name) ? column : []))),
+    upsNames: isRawMap(config.ups) ? Object.keys(config.ups) : [],
+    mayKeepMarker,
+  };
+  // Our hypervisors need this key, and no export has it.
+  const declaresHosts = ranked.some(({ column }) => column.name === "carriesLightsout");
 
   const checkWidth = (row: Row, name: string): void => {
     const lacks = `only ${row.cells.length} of ${width} cells`;
@@ -86,7 +93,13 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     if (column.name === "name") return name;
     if (column.name === "pool") return value.toLowerCase();
     // An export has roles of its own.
-    if (column.name !== "role" || !context.isExport) return value;
+    if (column.name !== "role" || !context.hasOtherColumns) return value;
+    if (value.toLowerCase() === "hypervisor") {
+      if (declaresHosts) return value;
+      const fix = "For a Proxmox host, add the column carriesLightsout with true or false. Remove the lines of other hosts";
+      report(warn, "is ignored without the column carriesLightsout, so this machine is not protected as a host", fix);
+      return undefined;
+    }
     const role = roleIn(value);
     const fix = `Set the role in the pool or in a separate column, and ${howToIgnore(header.cells[index] ?? "")}`;
     if (role === undefined) report(warn, "is neither worker nor control-plane, and is ignored", fix);

@@ -277,3 +277,24 @@ describe("init --add", () => {
     expect(String(added)).toContain("Device bays,bmc.kind,bmc.user,bmc.password,cf_role\r\n");
   });
 });
+
+describe.each(["Remarks", "Status", "Site", "Service Tag"])("a further column %s changes no other cell:", (further) => {
+  it.each([
+    ["name,role,carriesLightsout,address,mains.kind,mains.address", "pve1,hypervisor,false,192.0.2.50,shelly,192.0.2.60"],
+    ["Name,Role,Carries Lightsout,IP,mains.kind,mains.address", "pve1,hypervisor,true,192.0.2.50,shelly,192.0.2.60"],
+    ["name,rack,pool,Manufacturer", "a,na,tbd,Dell"],
+    ["Name,Rack", "a,unassigned"],
+    ["name,rack", "sum,12"],
+  ])("%s", (header, row) => {
+    const read = (csv: string) =>
+      machines(csv).map(({ hypervisor, name, pool, rack }) => ({ name, pool, rack, role: hypervisor && "hypervisor" }));
+    const before = read(`${header}\n${row}\n`);
+    expect(Object.values(before[0])).toContain(row.split(",")[1]);
+    expect(read(`${header},${further}\n${row},X1\n`)).toEqual(before);
+    expect(read(`${further},${header}\n,${row}\n`)).toEqual(before);
+  });
+});
+
+it("a remark does not turn a total into a machine", () => {
+  expect(machines("name,gpus,Remarks\na,2,\nTotal,2,as of May\n")).toHaveLength(1);
+});
