@@ -272,6 +272,7 @@ export { isLeader, whileLeading } from "./runtime/controller/leader.ts";
 export { controllerProblem } from "./runtime/controller/problems.ts";
 export { controllerSources, type SiteController } from "./runtime/controller/site-controller.ts";
 export { defineTimers, handOverTimers, type TimerOwner } from "./runtime/controller/timers.ts";
+export { adminActions, approvalRefusal, hasRole, maxAttestationMs } from "./runtime/event-rules.ts";
 export { saveTimers } from "./runtime/expiry-keeper.ts";
 export type {
   FunctionStep,
@@ -306,7 +307,7 @@ export { isAutomaticRestart, originOf } from "./runtime/run/reason.ts";
 export { StalledError } from "./runtime/run/stall.ts";
 export { isOutage, noDeadline } from "./runtime/run/waits.ts";
 export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
-export { isUnlisted, unlistedName } from "./runtime/unlisted-people.ts";
+export { channelMemberName, unlistedName } from "./runtime/unlisted-people.ts";
 export { whyNotAt } from "./runtime/wake-time.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.ts";
@@ -441,7 +442,7 @@ export { oneAtATime, oneAtATimeByKey } from "./util/one-at-a-time.ts";
 export { answerOrReason, ifAnswered, ignoreDeviceFailure, onDeviceFailure } from "./util/readings.ts";
 export { edits, nearest } from "./util/text/nearest.ts";
 export { personText } from "./util/text/person-text.ts";
-export { cut, harmless, harmlessJson } from "./util/text/sanitize.ts";
+export { cut, excerpt, harmless, harmlessJson } from "./util/text/sanitize.ts";
 export { shellWord } from "./util/text/shell-word.ts";
 export { abridged, counted, listed, plural } from "./util/text/words.ts";
 export { onClock, raceAbort, timeoutOn, withDeadline, withinOr, withTimeout } from "./util/time-limits.ts";

@@ -1,8 +1,7 @@
 import type { Socket } from "node:net";
-import { type Clock, createMemoryStore } from "#events";
+import { type Clock, createMemoryStore, hasRole } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
 import { askAnOperator, isProgramRoute } from "../operator/programs.ts";
-import { hasRole } from "../operator/submit.ts";
 import { type Caller, createAuthenticator, nobody, requireRole, type Token, unauthorized } from "./auth.ts";
 import { type Cookie, requireSameOrigin } from "./browser.ts";
 import { ProblemError } from "./problem.ts";

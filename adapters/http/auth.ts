@@ -1,7 +1,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { Socket } from "node:net";
+import { hasRole } from "#events";
 import type { Role } from "../operator/port.ts";
-import { hasRole } from "../operator/submit.ts";
 import { createUserLookup } from "./local-user.ts";
 import { ProblemError } from "./problem.ts";
 import { tokenDigest } from "./token.ts";

@@ -22,6 +22,7 @@ function incoming(request: Sender, message: Message): Incoming & { readonly acto
     origin: "operator",
     source,
     actor: request.who.name,
+    role: request.who.role,
     ...(request.who.program && { isProgram: true }),
     ...(id === undefined ? {} : { id }),
     ...(time === undefined ? {} : { time }),

@@ -55,7 +55,7 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
     }
     onUse(who.name, "nats");
     if (key !== "") await requireSameMachine(key, event);
-    const request = { ...event, origin: "operator", actor: who.name, isProgram: true } as const;
+    const request = { ...event, origin: "operator", actor: who.name, role: who.role, isProgram: true } as const;
     return submitEvent(operator, request, (role, what) => requireRole(who, role, what), true);
   }
 

@@ -1,4 +1,4 @@
-import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
+import { approvalDecided, approvalRefusal, cut, explain, LightsoutError, stableId } from "#events";
 import { coldStart, freeze, hold } from "./commands.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { type AskedQuestion, answeredAlarm, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
@@ -59,13 +59,12 @@ async function decide(asked: readonly AskedQuestion[], approve: boolean, caller:
   const open = (await operator.questions()).filter(({ nonce }) => asked.some((one) => one.nonce === nonce));
   const decided = "Already decided, so nothing was done";
   if (open.length === 0) throw new LightsoutError("LO_QUESTION_CLOSED", decided);
-  // A member of a channel may be the same person under another name.
-  const own = open.find(({ except }) => except !== undefined && (caller.isMember || except === caller.name));
-  if (approve && own) {
-    caller.noteRefusal(`${approvalDecided.type}: ${own.except} requested run ${own.run}`);
-    throw new LightsoutError("LO_APPROVAL_OWN", `${own.except} requested this, so another person must approve it`, {
-      hint: "That person needs an entry of their own in people, or a token",
-    });
+  // One button answers all of its questions, or none.
+  for (const question of open) {
+    const refusal = approvalRefusal(question, { approve }, caller.name);
+    if (!refusal) continue;
+    caller.noteRefusal(`${approvalDecided.type}: ${question.except} requested run ${question.run}`);
+    throw refusal;
   }
   const results = await Promise.allSettled(
     open.map(async ({ digest, function: name, machine, nonce, run, step }) => {

@@ -43,8 +43,6 @@ export interface Caller {
   readonly person: string;
   readonly chat: string;
   readonly role: Role;
-  /** The caller has the role as a member of a channel. */
-  readonly isMember: boolean;
   requireRole(needed: Role): void;
   /** Adds a refusal to the audit log. `send` adds its own. */
   noteRefusal(detail: string): void;

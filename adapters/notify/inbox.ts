@@ -1,6 +1,6 @@
-import { explain, LightsoutError, oneAtATime, stableId } from "#events";
+import { channelMemberName, explain, hasRole, LightsoutError, oneAtATime, stableId } from "#events";
 import type { Inbox, Sender } from "../chat/port.ts";
-import { hasRole, planSubmission, submitEvent } from "../operator/submit.ts";
+import { planSubmission, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
 import { runCommand } from "./commands.ts";
 import type { Caller, NotifierContext } from "./context.ts";
@@ -48,12 +48,12 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
       hint: `An admin can add you to people in lightsout.yaml, with ${kind}: ${user ?? "your address"}`,
     });
   }
-  const name = member === undefined ? person : `${person}/${member} (${user})`;
+  const name = member === undefined ? person : channelMemberName(person, member, user);
   const requireRole: Caller["requireRole"] = (needed) => {
     if (hasRole(role, needed)) return;
     throw new LightsoutError("LO_CHAT_FORBIDDEN", `This needs the role ${needed}, and ${person} has the role ${role}`);
   };
-  const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name } as const;
+  const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name, role } as const;
   const noteRefusal = (detail: string): void => operator.note({ by: name, ingress: sender.ingress, what: "refused", detail });
   return {
     name,
@@ -62,7 +62,6 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
     role,
     requireRole,
     noteRefusal,
-    isMember: member !== undefined,
     send: ({ type }, data, id) => submitEvent(operator, { ...sender, type, data, id }, requireRole),
     plan({ type }, data) {
       if (!hasRole(role, "operator")) noteRefusal(`${type} needs the role operator`);

@@ -1,41 +1,28 @@
 import {
   type Accepted,
   acceptanceWithdrawn,
+  adminActions,
   approvalDecided,
+  approvalRefusal,
   type Entry,
   type EventDefinition,
   explain,
-  hourMs,
   type Incoming,
   inventoryAccepted,
   isObject,
-  isUnlisted,
   LightsoutError,
   listed,
-  offAttested,
   offersCommand,
-  peakCorrected,
   problemAccepted,
   type RunSummary,
-  replacementAccepted,
   runCancelRequested,
   runResumeRequested,
   scaleUpRequested,
   shadowsBuiltin,
-  shellWord,
-  trustChanged,
   whyNotAt,
 } from "#events";
 import type { CheckedEvent, OperatorApi, Question, Role } from "./port.ts";
 import { checkProgramEvent } from "./programs.ts";
-
-const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
-
-/** How long a person's statement that a machine is off may count. */
-export const maxAttestationMs = 24 * hourMs;
-
-/** Whether a role is `needed` or higher. */
-export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank[needed];
 
 /**
  * Checks an event that a person or a program sends, and passes it to the runtime. Every interface must send events through this function, so that roles
@@ -51,7 +38,7 @@ export async function submitEvent(
   isByName = false,
 ): Promise<Accepted> {
   const isBuiltin = !isByName || !isShadowed(operator, event.type);
-  const what = isBuiltin && Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
+  const what = isBuiltin ? adminActions.get(event.type) : undefined;
   let isAllowed = false;
   try {
     requireRole(commandRole(operator, event.type) ?? (what === undefined ? "operator" : "admin"), what ?? "Sending an event");
@@ -91,7 +78,7 @@ const isShadowed = ({ events }: OperatorApi, type: string): boolean => events.so
 export const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
   !isByName && isShadowed(operator, event.type) ? { ...event, lsowner: "lightsout" } : event;
 
-/** A check before an event is sent. It refuses what the runtime would accept, but is not allowed or would have no effect. */
+/** A check before an event is sent. It refuses what the runtime would accept, but would have no effect. */
 type Condition = (operator: OperatorApi, data: unknown, actor: string) => Promise<unknown>;
 
 const condition = <Data>(
@@ -108,18 +95,8 @@ const condition = <Data>(
 
 const conditions: ReadonlyMap<string, Condition> = new Map([
   condition(approvalDecided, async (operator, decision, actor) => {
-    const { confirm, except, run } = await findQuestion(operator, decision);
-    if (decision.approve && confirm !== undefined && decision.confirm !== confirm) {
-      throw new LightsoutError(
-        "LO_EVENT_INVALID",
-        `This approval needs the hypervisor's name ${confirm}, but has ${decision.confirm ?? "none"}`,
-        {
-          hint: `lightsout approve ${run} --confirm ${shellWord(confirm)}`,
-        },
-      );
-    }
-    if (decision.approve && except === actor) throw ownOrder(actor);
-    if (decision.approve && except !== undefined && isUnlisted(actor)) throw unlistedApprover(actor);
+    const refusal = approvalRefusal(await findQuestion(operator, decision), decision, actor);
+    if (refusal) throw refusal;
   }),
   condition(runResumeRequested, (operator, { run, step }) => findParked(operator, run, step)),
   condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
@@ -131,35 +108,10 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
     if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
     throw new LightsoutError("LO_EVENT_INVALID", `there is no cause named ${cause}`, { hint: "`lightsout capacity` lists the causes" });
   }),
-  condition(offAttested, async (operator, { until }) => {
-    if (Date.parse(until) <= operator.now() + maxAttestationMs) return;
-    throw new LightsoutError("LO_EVENT_INVALID", `until: ${until} is more than 24h from now`, {
-      hint: "Check the machine again later, and repeat the confirmation",
-    });
-  }),
   condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
   condition(problemAccepted, checkAcceptable),
   condition(acceptanceWithdrawn, checkAcceptable),
 ]);
-
-/** The event types that need the role admin, and their names in errors. */
-const adminOnly: Readonly<Record<string, string>> = {
-  [peakCorrected.type]: "Correcting the peak power draw",
-  [replacementAccepted.type]: "Accepting a new mainboard",
-  [trustChanged.type]: "Changing trust",
-  [inventoryAccepted.type]: "Accepting a file that lacks machines",
-};
-
-/** The run would not count such an approval either. */
-const ownOrder = (name: string) =>
-  new LightsoutError("LO_APPROVAL_OWN", `${name} requested this, so another person must approve it`, {
-    hint: "Ask another operator to check the plan and approve it; you can still decline it yourself",
-  });
-
-const unlistedApprover = (name: string): LightsoutError =>
-  new LightsoutError("LO_APPROVAL_OWN", `This needs a second person's approval, and ${name} is not listed in people`, {
-    hint: "Ask an admin to set people.<name>.subject to your subject, which `lightsout sessions` shows",
-  });
 
 type Parked = Extract<Entry, { is: "parked" }>;
 

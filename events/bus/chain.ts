@@ -2,7 +2,10 @@
 import type { CloudEvent } from "../catalogue/define-event.ts";
 
 /** The part of an envelope that says this. Only the runtime writes it. */
-export type Provenance = Pick<CloudEvent<unknown>, "lsapproved" | "lsauto" | "lschain" | "lschanged" | "lsdepth" | "lsinvoked" | "lssince">;
+export type Provenance = Pick<
+  CloudEvent<unknown>,
+  "lsapproved" | "lsauto" | "lschain" | "lschanged" | "lsdepth" | "lsinvoked" | "lsrole" | "lssince"
+>;
 
 /** The person who ordered an event, if any. Decide by this: `lsactor` also names programs, and people whose command a hook reacts to. */
 export const orderedBy = ({ lsactor, lsauto }: Pick<CloudEvent<unknown>, "lsactor" | "lsauto">): string | undefined =>

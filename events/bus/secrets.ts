@@ -38,6 +38,8 @@ const escaped = `${opening}:`;
 const placeholders = /‹secret:(?::|([^:›]+)[^›]*›)/g;
 const jsonStrings = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 
+export const hasPlaceholder = (text: string): boolean => text.includes(opening);
+
 /** @param values the secrets by name */
 export function createSecrets(values: Readonly<Record<string, string>> = {}): SiteSecrets {
   const names = Object.keys(values);

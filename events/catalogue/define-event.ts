@@ -76,10 +76,12 @@ export function declaredBy<Definition extends object>(name: DeclaringCall["name"
   return made;
 }
 
+export type SenderRole = "viewer" | "operator" | "admin";
+
 /** A chat command that a site's function offers. */
 export interface ChatCommand {
   readonly name: string;
-  readonly role: "viewer" | "operator" | "admin";
+  readonly role: SenderRole;
   readonly does: string;
   /** Its arguments for help, such as `<machine> [reason]`. */
   readonly takes: string;
@@ -149,6 +151,8 @@ export interface CloudEvent<Data = Json> {
   readonly time?: string;
   /** The name of the person or program that sent the event, set by the entry point that accepted it. */
   readonly lsactor?: string;
+  /** On a site's own events: the role of `lsactor`, which limits what the event's functions may emit. */
+  readonly lsrole?: SenderRole;
   /** The entry point that accepted the event, and its host: `http@rack-a`. Absent for Lightsout's own events. */
   readonly lsdoor?: string;
   /** The event that this one repeats (a replayed dead letter). */
@@ -200,6 +204,8 @@ export interface Incoming {
   readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;
+  /** The role of the authenticated sender. Only a site's own events need it. */
+  readonly role?: SenderRole;
   /** The authenticated sender is a program, so the event is no person's order. */
   readonly isProgram?: boolean | undefined;
   /** The sender's id for the event. If an id is repeated, it is the same event. Default: a new id. */

@@ -101,6 +101,9 @@ export interface RunFault {
   readonly sender?: string;
 }
 
+/** A run failed because calls of `step.invoke` are nested too deeply. With `endless`, it kept retrying, and its callers end too. */
+export type Nesting = "too-deep" | "endless";
+
 /** Why a run did not call its function at once. */
 export interface Blocked {
   readonly reason: string;
@@ -252,6 +255,9 @@ export type Fact =
       readonly result?: string;
       readonly reason?: string;
       readonly position?: number;
+      /** The whole text for `step.invoke`, if `reason` and `result` may be shortened or masked. */
+      readonly returned?: { readonly text: string; readonly masked: boolean } | { readonly whyLost: string };
+      readonly nesting?: Nesting;
       readonly fault?: RunFault;
       /** The function was not called, it ignored the end of another run, or its restart was skipped. */
       readonly idle?: true;
@@ -267,6 +273,9 @@ export class RunLostError extends LightsoutError {
     super("LO_RUN_LOST", message);
   }
 }
+
+/** The store refuses a journal entry because of its size. */
+export class TooBigError extends TerminalError {}
 
 /** A run's journal, as the run's owner uses it. */
 export interface Journal {
@@ -296,7 +305,7 @@ export async function readJournal(store: EventStore, subject: string): Promise<{
 
 /** These fields of an entry are truncated, so that no device, guard or error can make a record too long for the store. */
 const texts = ["reason", "error", "seen", "before"];
-const longestText = 2000;
+export const longestText = 2000;
 
 /** Returns a step's result as it is stored. Throws if no store will ever accept it, because it has a BigInt or contains itself. */
 export function storedText(step: string, result: unknown): string | undefined {
@@ -382,7 +391,7 @@ export function createJournal(options: {
           if (error instanceof RunLostError) throw error;
           // The store will never accept the entry. The run ends with this error, so that it does not hold its machine.
           if (error instanceof LightsoutError && error.code === "LO_STORE_TOO_BIG") {
-            throw new TerminalError(
+            throw new TooBigError(
               `the result of ${"step" in fact ? `step "${fact.step}"` : "the run"} is too big to store: ${explain(error)}`,
             );
           }

@@ -1,4 +1,4 @@
-import type { OutcomeCode, RunStatus } from "../runs/journal.ts";
+import type { Nesting, OutcomeCode, RunStatus } from "../runs/journal.ts";
 import type { Clock } from "../util/clock.ts";
 
 /** Thrown by steps to end a run before its handler has returned. If the handler catches it, the next step throws it again. */
@@ -20,6 +20,7 @@ export type End =
       readonly result?: string;
       readonly reason: string;
       readonly urgent?: true;
+      readonly nesting?: Nesting;
       /** The function threw an error that only a bug causes, such as a `TypeError`. */
       readonly isBug?: true;
       /** The run's event was skipped, because another run handles the same cause or the cause has gone. */

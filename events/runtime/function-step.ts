@@ -17,7 +17,10 @@ export interface InvokeResult {
   readonly run: string;
   /** Usually absent. It is `needless` if there was nothing to do, or if `skipIfRunning` skipped the run. */
   readonly code?: OutcomeCode;
-  /** The text that the function returned, or an empty string. A runbook's wording may change, so use it only in messages. */
+  /**
+   * The text that the function returned, or an empty string. Reading it throws if it was too big for the store. A runbook's wording may
+   * change, so use it only in messages.
+   */
   readonly result: string;
 }
 

@@ -11,14 +11,17 @@ import type { BaseContext, RunContext } from "./context.ts";
 /** A run that has lasted this long resets the depth of its chain, so a periodic function never reaches the limit. */
 const slowRunMs = 60_000;
 
+const isViewerCommand = ({ on }: FunctionSpec): boolean => on.command?.role === "viewer";
+
 /**
  * Returns the event as one function's run sees it. A function that a site has added acts for an operator only if the event is the site's
- * own, and only once in a chain. On a built-in event the function is a hook, because the operator asked for something else.
+ * own, and only once in a chain. On a built-in event the function is a hook, because the operator asked for something else. A
+ * command that viewers may use never acts for an operator.
  */
 export function eventFor(spec: FunctionSpec, event: StoredCloudEvent): StoredCloudEvent {
   const isRepeat = spec.own !== undefined && functionsIn(event).includes(spec.id);
   const isUnordered = spec.own === "added" && (orderedBy(event) === undefined || builtinEvents.includes(spec.on));
-  if (!isRepeat && !isUnordered) return event;
+  if (!isRepeat && !isUnordered && !(spec.own && isViewerCommand(spec))) return event;
   const { lsapproved: _, ...rest } = event;
   return { ...rest, lsauto: true };
 }
@@ -40,7 +43,9 @@ export function consequenceOf(
  * person must approve also applies to all runs that follow.
  */
 export function emittedBy({ event, journal: { entries }, runtime, spec }: RunContext): Pick<EventAbout, "actor" | "provenance"> {
-  const { lsactor: actor, lsapproved, lsauto } = event;
+  const { lsactor: actor, lsapproved } = event;
+  // In a test, and in a run that 0.8.0 started, the event of a viewer's command is not marked.
+  const lsauto = event.lsauto ?? isViewerCommand(spec);
   const isApproval = (entry: Entry): boolean =>
     entry.is === "decided" && entry.approved && runOfSource(runtime.site, entry.who) === undefined;
   // Only the plans of built-in functions are known to list every machine.

@@ -147,7 +147,7 @@ async function runHistory<World>(
   };
 
   const witness = createWorker({ site: "test", store, clock: root, functions: [], ports: {}, secrets, guards: () => [] });
-  const operator = await startTestOperator(witness.runtime.bus, scenario);
+  const operator = await startTestOperator(witness.runtime, scenario);
   const event = { id: "event-1", source: "test", ...(scenario.actor !== undefined && { actor: scenario.actor }) };
   await witness.runtime.bus.publish(spec.on, scenario.data, event);
   const run = runIdOf("test", spec.id, event.source, event.id);

@@ -1,8 +1,11 @@
 // The operator of a test, who answers approval requests and notices a parked child run.
-import type { Bus } from "../bus/bus.ts";
+
 import { approvalDecided, approvalRequested } from "../catalogue/approval.ts";
 import { runParked } from "../catalogue/run.ts";
 import { isEventOf } from "../catalogue/shadowing.ts";
+import { hypervisorApproval } from "../runs/named-approval.ts";
+import { createRuns } from "../runs/runs.ts";
+import type { BaseContext } from "../runtime/context.ts";
 import type { Stop } from "../store/store.ts";
 
 /** The answer to every approval request, or a function that gets each question. With `undefined`, nobody answers. */
@@ -16,10 +19,11 @@ export interface TestOperator {
 }
 
 export async function startTestOperator(
-  bus: Bus,
+  { bus, store }: Pick<BaseContext, "bus" | "store">,
   { approve, meanwhile }: { readonly approve?: TestApproval; readonly meanwhile?: unknown },
 ): Promise<TestOperator> {
   const questions: string[] = [];
+  const runs = createRuns(store);
   let hasInvoked = false;
   let parked: string | undefined;
   const stop = await bus.follow(await bus.position(), ({ event }) => {
@@ -30,7 +34,10 @@ export async function startTestOperator(
     questions.push(ask);
     const answer = typeof approve === "function" ? approve(ask) : approve;
     if (answer === undefined) return;
-    void bus.publish(approvalDecided, { run, step, nonce, digest, approve: answer }, { id: nonce, source: "test", actor: "tester" });
+    const send = (named: { confirm?: string | undefined } = {}): Promise<unknown> =>
+      bus.publish(approvalDecided, { run, step, nonce, digest, approve: answer, ...named }, { id: nonce, source: "test", actor: "tester" });
+    if (step === hypervisorApproval) void runs.get(run).then((summary) => send({ confirm: summary?.key }));
+    else void send();
   });
   return { questions, parkedChild: () => parked, stop };
 }

@@ -109,7 +109,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
     ...(options.events ? { events: options.events } : {}),
   });
   await worker.start();
-  const operator = await startTestOperator(worker.runtime.bus, options);
+  const operator = await startTestOperator(worker.runtime, options);
   const id = options.eventId ?? randomUUID();
   const { event } = await worker.runtime.bus.publish(spec.on, options.data, { id, source: "test" });
   const run = runIdOf("test", spec.id, event.source, event.id);

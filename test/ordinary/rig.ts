@@ -3,7 +3,7 @@ import { loadCommands } from "#adapters/cli/groups.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
 import { machinesOf } from "#config/wire/machines.ts";
-import { createMemoryStore, type Fact, readJournal } from "#events";
+import { createMemoryStore, type Fact, type FunctionSpec, readJournal } from "#events";
 import type { Ports } from "#functions/shared/define/define.ts";
 import { hardwareOf } from "#functions/shared/fleet/drills.ts";
 import { outletIds } from "#functions/shared/probes/mains.ts";
@@ -50,6 +50,8 @@ export interface Setup {
   readonly hasResetTime?: false;
   /** What the target's BMC turns out to support, if that is less than its kind promises. */
   readonly targetCan?: readonly string[];
+  /** The site's own functions. */
+  readonly own?: readonly FunctionSpec[];
   readonly sabotage?: Sabotage;
   readonly story?: Story;
   /** Is called for each journal entry, before its run continues. */
@@ -153,6 +155,7 @@ async function start(setup: Setup): Promise<OrdinaryRig> {
       store,
       ports: hypervisors.portsOf(devices.portsOf(world, clock), clock),
       chats: [phones.chat],
+      own: setup.own,
       wallOffsetMs: 0,
       sabotage: setup.sabotage ?? {},
       log: {

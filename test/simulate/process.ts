@@ -5,7 +5,7 @@ import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
 import type { Resolver } from "#adapters/dns/port.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
-import type { SiteStatus, Why, WhyPod } from "#adapters/operator/port.ts";
+import type { OperatorApi, SiteStatus, Why, WhyPod } from "#adapters/operator/port.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { parseConfig } from "#config/load.ts";
@@ -171,6 +171,7 @@ export interface Sabotage {
 export interface Process {
   readonly name: string;
   readonly worker: Worker;
+  readonly operator: OperatorApi;
   readonly state: "up" | "frozen" | "dead";
   /** Sends an event as a person does over HTTP, with all checks that such a request passes. */
   submit(type: string, data: object, id: string): Promise<Accepted>;
@@ -199,7 +200,7 @@ export interface Process {
 }
 
 /** The part of a process that a reload replaces. */
-type Serving = Pick<Process, "worker" | "submit" | "type" | "triggers" | "why" | "whyPod" | "status"> & { close: Stop };
+type Serving = Pick<Process, "worker" | "operator" | "submit" | "type" | "triggers" | "why" | "whyPod" | "status"> & { close: Stop };
 
 /** How often a process polls the site and renews its lease, in milliseconds. */
 export interface Pace {
@@ -332,6 +333,7 @@ export async function startProcess(options: {
     const alice = { operator, who: { name: "alice", role: "admin" }, headers: new Headers() } as const;
     return {
       worker,
+      operator,
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
       type: createTerminal({ ...operator, accept: (event) => options.onTyped(event, (id) => operator.accept({ ...event, id })) }, outside),
       triggers: openTriggers({ alertmanager }, { worker, inventory: ports.inventory, readinessOf }),
@@ -349,6 +351,9 @@ export async function startProcess(options: {
     name,
     get worker() {
       return serving.worker;
+    },
+    get operator() {
+      return serving.operator;
     },
     get triggers() {
       return serving.triggers;

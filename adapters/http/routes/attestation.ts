@@ -1,8 +1,7 @@
 import { z } from "zod";
-import { attestationEnded, milliseconds, offAttested } from "#events";
+import { attestationEnded, maxAttestationMs, milliseconds, offAttested } from "#events";
 import { accepted as acceptedSchema } from "../../operator/schema/fleet.ts";
 import { timestamp } from "../../operator/schema/run.ts";
-import { maxAttestationMs } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { type Route, route } from "../route.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";

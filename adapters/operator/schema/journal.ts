@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { CloudEvent, Entry, Json, Titled } from "#events";
 import { component } from "./component.ts";
 import { conduct, obligation, outcomeCode, runResult, runStatus, titled, verb, verdict } from "./run.ts";
+import { role } from "./tokens.ts";
 
 const actCode = z
   .enum([
@@ -53,6 +54,7 @@ const storedEvent = component<CloudEvent>()(
       ...eventFields,
       time: z.string().exactOptional(),
       lsactor: z.string().exactOptional().describe("who sent it, as the entry point identified them"),
+      lsrole: role.exactOptional().describe("on a site's own events: the role of the sender"),
       lsdoor: door.describe("the entry point that accepted it, and its host"),
       lscause: z.string().exactOptional().describe("the event that this one repeats"),
       lsauto: z.literal(true).exactOptional().describe("the event came from a program or a site's function, not from an operator"),
@@ -182,6 +184,11 @@ export const entry = component<Titled<Entry>>()(
         status: runStatus,
         code: outcomeCode,
         result: runResult,
+        returned: z
+          .union([z.strictObject({ text: z.string(), masked: z.boolean() }), z.strictObject({ whyLost: z.string() })])
+          .exactOptional()
+          .describe("the whole result for step.invoke, if reason is shortened or masked"),
+        nesting: z.enum(["too-deep", "endless"]).exactOptional().describe("the run failed because functions invoke each other in a circle"),
         ...conduct,
         reason: z.string().exactOptional(),
         position: position.exactOptional(),

@@ -6,12 +6,14 @@ import { type CloudEvent, senderOf, stableId } from "../../catalogue/define-even
 import type { Approval } from "../../runs/function.ts";
 import { replayable } from "../../runs/interruptions.ts";
 import { type Entry, type Fact, proposalSource, sourceOfRun } from "../../runs/journal.ts";
+import { nameToConfirm } from "../../runs/named-approval.ts";
 import { stepTitle } from "../../runs/step-titles.ts";
 import { milliseconds } from "../../util/duration.ts";
 import { DeniedError, RefusedError } from "../../util/errors.ts";
 import { canonical, type Json } from "../../util/json.ts";
 import { jumpSince } from "../../util/uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
+import { approvalRefusal } from "../event-rules.ts";
 import { type BuiltinApproval, isResolution, type Needless, neverNeedless } from "../needless.ts";
 import { consequenceOf } from "../provenance.ts";
 import { isUnlisted } from "../unlisted-people.ts";
@@ -114,7 +116,7 @@ export async function approveStep(
 
 type Asked = Extract<Fact, { is: "asked" }>;
 type Decided = Extract<Fact, { is: "decided" }>;
-type Answer = { readonly approve: boolean; readonly note?: string | undefined; readonly unprompted?: boolean | undefined };
+type Answer = ReturnType<typeof approvalDecided.schema.parse>;
 
 /**
  * Requests approval and waits for the decision, or for an event that makes the request pointless. A decision counts only if it names the
@@ -199,11 +201,8 @@ async function answer(context: RunContext, asked: Asked, { backsOff, needless, o
   const request = requests.find(({ event }) => event.data.nonce === nonce);
   // The store timestamps both the request and the answer, so no worker's clock decides whether an answer was in time.
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs + Math.max(0, jumpMs());
-  // The requester may decline but not approve. An approval without a name does not count, because it may be the requester's.
-  const mayDecide = (event: CloudEvent<Answer>) =>
-    !event.data.approve ||
-    except === undefined ||
-    (orderedBy(event) !== undefined && orderedBy(event) !== except && !isUnlisted(orderedBy(event)));
+  const demands = { run: context.name.run, except, confirm: nameToConfirm(step, context.name.key) };
+  const mayDecide = (event: CloudEvent<Answer>): boolean => approvalRefusal(demands, event.data, orderedBy(event)) === undefined;
   for (;;) {
     const decision = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (decision) return decisionIn(decision.event, asked);
@@ -231,7 +230,8 @@ async function answersTo(context: RunContext, { digest, nonce, position, step }:
 }
 
 function decisionIn(event: CloudEvent<Answer>, { digest, step }: Pick<Asked, "digest" | "step">): Decided {
-  const { approve, note, unprompted } = event.data;
+  // A function has shown the question to nobody, unless it says so.
+  const { approve, note, unprompted = approve && event.lschain !== undefined } = event.data;
   const how = { ...(note !== undefined && { note }), ...(unprompted && { unprompted }) };
   return { is: "decided", step, digest, approved: approve, ...senderOf(event), ...how };
 }

@@ -68,8 +68,8 @@ function requestOf(event: EventDefinition, data: unknown, caller: FunctionSpec, 
     // Other work may have to wait for the end of quiet hours, which can last a weekend.
     within: options.within ?? (noun ? "4h" : undefined),
     isRestart: event === powerCycle || event === machineRebootRequested,
-    // An external event never counts as an operator's request, whoever has sent it, and a viewer may not request a change.
-    isOrder: caller.on.origin === "operator" && caller.on.command?.role !== "viewer",
+    // An external event never counts as an operator's request, whoever has sent it.
+    isOrder: caller.on.origin === "operator",
   };
 }
 
@@ -108,13 +108,20 @@ export function targetOf(request: ChildRequest, specs: readonly FunctionSpec[], 
 
 const maxDepth = 8;
 
+/** Calls of `step.invoke` are nested too deeply. Each caller in the chain gets an error of its own, so the cause is stated once. */
+export class NestingError extends TerminalError {
+  constructor(what: string) {
+    super(`The ${what} cannot finish, because calls of step.invoke are nested ${maxDepth} deep`, {
+      hint: "Check whether your functions invoke each other in a circle",
+    });
+  }
+}
+
 /** The `lsinvoked` of a request's event, given the event of the calling run. Throws if functions invoke each other without end. */
 export function depthOf({ method, what }: ChildRequest, { lsinvoked = 0 }: StoredCloudEvent): Pick<StoredCloudEvent, "lsinvoked"> {
   if (method !== "invoke") return {};
   if (lsinvoked < maxDepth) return { lsinvoked: lsinvoked + 1 };
-  throw new TerminalError(`The ${what} is not possible, because calls of step.invoke are already nested ${maxDepth} deep`, {
-    hint: "Check whether your functions invoke each other in a circle",
-  });
+  throw new NestingError(what);
 }
 
 const duration = z.custom<Duration>((value) => typeof value === "string" && isDuration(value), "use a duration such as 30m");

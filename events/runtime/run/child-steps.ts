@@ -6,19 +6,19 @@ import { runCancelRequested } from "../../catalogue/operator.ts";
 import { builtinEvents } from "../../catalogue/shadowing.ts";
 import { type Entry, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "../../runs/journal.ts";
 import { hasActed, inheritedRuns, openObligations } from "../../runs/journal-queries.ts";
-import { endingText, outcomeOfEnd } from "../../runs/outcome.ts";
 import { type Duration, milliseconds } from "../../util/duration.ts";
-import { RefusedError, TerminalError } from "../../util/errors.ts";
+import { explain, LightsoutError, RefusedError, TerminalError } from "../../util/errors.ts";
 import { canonical, isObject, present } from "../../util/json.ts";
 import { elapsedSince } from "../../util/uptime.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { InvokeResult } from "../function-step.ts";
-import { type ChildRequest, type ChildSteps, depthOf, requestSteps, targetOf } from "./child-requests.ts";
+import { type ChildRequest, type ChildSteps, depthOf, NestingError, requestSteps, targetOf } from "./child-requests.ts";
 import { type Child, type ChildEnd, childrenIn, cleanupIn, errorOfChild, hasBegun, requestSuffix, resultOfChild } from "./children.ts";
 import { claimMachine } from "./claim.ts";
 import { emitEvent } from "./emit.ts";
 import { isChange } from "./reason.ts";
+import { returnedBy, storeResult } from "./returned.ts";
 import type { Sleeps } from "./sleeps.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { pauseOf, retryStore } from "./waits.ts";
@@ -28,6 +28,9 @@ type Finished = Extract<Entry, { is: "finished" }>;
 
 /** The end of any run wakes the waiting parent, so this interval is only a fallback. */
 const recheckMs = 15_000;
+
+/** A handler may catch a `NestingError` and continue, but only this often. */
+const maxNestingFailures = 20;
 
 /** The id of the event that cancels a child run which could not start in time. */
 export const overdueId = (run: string): string => stableId("overdue", run);
@@ -40,7 +43,7 @@ export function childSteps(memory: StepMemory, noteWork: Sleeps["noteWork"]): Ch
   const { context } = memory;
   const used = new Set<string>();
   let earlier: ReadonlyMap<string, readonly Child[]> | undefined;
-  return requestSteps(context.spec, async (name, given) => {
+  const carryOut = async (name: string, given: ChildRequest): Promise<InvokeResult> => {
     const step = `${name}${requestSuffix}`;
     noteWork(given.event.type, given.machine);
     await memory.enter(step, async () => {
@@ -55,7 +58,22 @@ export function childSteps(memory: StepMemory, noteWork: Sleeps["noteWork"]): Ch
     const requested = memory.done(step, true) as Requested;
     used.add(requested.result.run);
     return waitForChild(memory, name, requested, given);
-  });
+  };
+  let failures = 0;
+  return requestSteps(context.spec, (name, given) =>
+    carryOut(name, given).catch((error: unknown) => {
+      // A retry under the same name fails because of that name.
+      const isRetry = failures > 0 && error instanceof LightsoutError && error.code === "LO_STEP_TWICE";
+      if ((error instanceof NestingError || isRetry) && ++failures > maxNestingFailures) endRecursion(memory, given.what);
+      throw error;
+    }),
+  );
+}
+
+/** Fails the run in a way that its handler cannot catch. Otherwise each caller would start the recursion again. */
+function endRecursion(memory: StepMemory, what: string): never {
+  const reason = `${explain(new NestingError(what))}, and do not retry this error`;
+  return memory.end({ kind: "finish", status: "failed", reason, nesting: "endless" });
 }
 
 /** Identifies the data of `step.invoke`, apart from its reason and its secrets. */
@@ -97,6 +115,8 @@ async function waitForChild(memory: StepMemory, name: string, requested: Request
     else await memory.record(name, { status: "failed", reason: `the function ${requested.result.function} was removed before it started` });
   });
   const end = memory.done(name)?.result as ChildEnd;
+  if (end.nesting === "endless") endRecursion(memory, what);
+  if (end.nesting) throw new NestingError(what);
   if (!end.cancelsParent) return resultOfChild(what, run, end);
   memory.cancellation = { error: errorOfChild(what, run, end), reason: `${end.reason} (while it waited for the ${what})` };
   throw memory.cancellation.error;
@@ -104,8 +124,8 @@ async function waitForChild(memory: StepMemory, name: string, requested: Request
 
 async function recordEnd(memory: StepMemory, name: string, child: Child, finished: Finished): Promise<void> {
   const { context } = memory;
-  const { bus, site, specs, store } = context.runtime;
-  const { code, status, reason = status } = finished;
+  const { bus, secrets, site, specs, store } = context.runtime;
+  const { code, nesting, status, reason = status } = finished;
   // Like any refused step, this step records no result. The refusal is journaled if the handler catches it.
   if (status === "refused") throw new RefusedError(reason, { hint: `For details: lightsout show ${child.run}` });
   const isBuiltin = specs.some(({ hasBackstop, id }) => id === child.function && hasBackstop);
@@ -116,11 +136,16 @@ async function recordEnd(memory: StepMemory, name: string, child: Child, finishe
   const end: ChildEnd = {
     status,
     reason,
-    ...(hasResult && { ...present({ code }), result: endingText(outcomeOfEnd(finished)) }),
+    ...(hasResult && present({ code })),
+    ...present({ nesting }),
     ...(cancelsParent && { cancelsParent }),
   };
   // A later restart by this run must also apply the changes of a function that it has invoked.
-  await memory.record(name, end, entries.some(isChange) ? { effect: "change" } : {});
+  const effect = entries.some(isChange) ? { effect: "change" as const } : {};
+  await storeResult(
+    () => memory.record(name, { ...end, ...(hasResult && returnedBy(finished, secrets)) }, effect),
+    (whyLost) => memory.record(name, { ...end, whyLost }, effect),
+  );
 }
 
 /** A run holds no claim while it waits for a child, which may need the same machine. */

@@ -1,6 +1,6 @@
 // What a run's journal records about its child runs.
 import type { FunctionSpec } from "../../runs/function.ts";
-import type { Entry, OutcomeCode, RunStatus } from "../../runs/journal.ts";
+import type { Entry, Nesting, OutcomeCode, RunStatus } from "../../runs/journal.ts";
 import { hasActed } from "../../runs/journal-queries.ts";
 import { DeniedError, RefusedError, TerminalError } from "../../util/errors.ts";
 import { isObject } from "../../util/json.ts";
@@ -15,6 +15,9 @@ export type ChildEnd = {
   readonly reason: string;
   readonly code?: OutcomeCode;
   readonly result?: string;
+  /** Why `result` is missing, although the run has succeeded. */
+  readonly whyLost?: string;
+  readonly nesting?: Nesting;
   /** An operator has cancelled the child run or a run that it waited for, so the parent may only clean up. */
   readonly cancelsParent?: true;
 };
@@ -58,5 +61,13 @@ export function errorOfChild(what: string, run: string, { reason, status }: Chil
 /** Returns the result of a child run, or throws if the run did not succeed. */
 export function resultOfChild(what: string, run: string, end: ChildEnd): InvokeResult {
   if (end.status !== "ok") throw errorOfChild(what, run, end);
-  return { run, ...(end.code && { code: end.code }), result: end.result ?? "" };
+  const known = { run, ...(end.code && { code: end.code }) };
+  if (end.whyLost === undefined) return { ...known, result: end.result ?? "" };
+  // The child has done its work, so a caller that does not need the text continues.
+  return {
+    ...known,
+    get result(): string {
+      throw new TerminalError(`The ${what} succeeded, but its result is not available: ${end.whyLost}`);
+    },
+  };
 }

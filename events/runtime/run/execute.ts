@@ -18,6 +18,7 @@ import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
 import { untilAvailable, untilUnblocked } from "./blocked.ts";
 import { backInService, recordedEnd } from "./called-off.ts";
+import { NestingError } from "./child-requests.ts";
 import { claimMachine } from "./claim.ts";
 import { afterCleanup } from "./cleanup.ts";
 import { countedCrashes, isWaitingInStep, maxCrashes, noteExecuting } from "./crashes.ts";
@@ -26,6 +27,7 @@ import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, parkAfterCrashes, settleIntents } from "./interrupt.ts";
 import { skipIfRunning } from "./overlap.ts";
+import { appendFinished } from "./returned.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { explainPortError, watchedPorts } from "./unlisted-ports.ts";
@@ -56,12 +58,13 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
       // The position separates the requests that were made before the machine was back from those that were made after.
       const switches = isBuiltinThat(isRecovery, context.spec.on) || hasActed(journal.entries, "power-on");
       const position = switches && { position: await persist(context, unwritten, () => runtime.bus.position()) };
-      await journal.append({
+      await appendFinished(context, {
         is: "finished",
         status: end.status,
         ...(end.code && { code: end.code }),
         ...(end.result && { result: end.result }),
         ...(end.reason ? { reason: end.reason } : {}),
+        ...(end.nesting && { nesting: end.nesting }),
         ...position,
         ...conductOf(context, end),
       });
@@ -149,7 +152,8 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   const memory = createStepMemory(context);
   let end: End;
   try {
-    end = await steps(context, createStep(memory), memory);
+    const working = steps(context, createStep(memory), memory);
+    end = await (context.spec.hasBackstop ? working : Promise.race([working, memory.abandoned]));
   } catch (error) {
     end = withLocation(endOfError(explainPortError(context, error) ?? error), error, context);
   }
@@ -179,6 +183,7 @@ async function endOpenStep({ context: { control } }: StepMemory, open: NonNullab
 function endOfError(error: unknown): End {
   if (error instanceof RunEnd) return error.end;
   if (error instanceof RunLostError) throw error;
+  if (error instanceof NestingError) return { kind: "finish", status: "failed", reason: explain(error), nesting: "too-deep" };
   const status: RunStatus = error instanceof DeniedError ? "denied" : error instanceof RefusedError ? "refused" : "failed";
   if (error instanceof RefusedError && error.code === needlessCode)
     return { kind: "finish", status, reason: explain(error), code: "needless" };

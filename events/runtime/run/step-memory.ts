@@ -3,10 +3,13 @@ import { type Entry, type Journal, type OutcomeCode, RunLostError } from "../../
 import { explain, LightsoutError, RefusedError } from "../../util/errors.ts";
 import type { Json } from "../../util/json.ts";
 import type { RunContext } from "../context.ts";
-import { RunEnd } from "../control.ts";
+import { type End, RunEnd } from "../control.ts";
 import { type ReplayWatch, watchReplay } from "./skipped-steps.ts";
 
 type Done = Extract<Entry, { is: "done" }>;
+
+/** A handler that starts this many steps after the end of its run is catching that end in a loop. */
+const maxStepsAfterEnd = 1000;
 
 /** Tracks which steps the handler has started in one pass, and finds their results in the journal. */
 export interface StepMemory {
@@ -22,6 +25,10 @@ export interface StepMemory {
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */
   readonly over: RunEnd | RunLostError | undefined;
+  /** Ends the run between two steps, whatever the handler does next. */
+  end(end: End): never;
+  /** Resolves if the run was ended, and its handler keeps starting steps. The last of these steps never returns. */
+  readonly abandoned: Promise<End>;
   /** The code that the handler has set with `step.endsAs` since its last step. */
   code: OutcomeCode | undefined;
   result?: string | undefined;
@@ -55,6 +62,8 @@ export function createStepMemory(context: RunContext): StepMemory {
   const { journal, control, runtime } = context;
   let open: StepMemory["open"];
   let over: StepMemory["over"];
+  const abandoned = Promise.withResolvers<End>();
+  let stepsAfterEnd = 0;
   const entriesOf = indexSteps(journal);
   const replay = watchReplay(context);
   // The result of the `notes` step survives an interruption, because it dates from the time of the request and cannot be read again.
@@ -84,6 +93,7 @@ export function createStepMemory(context: RunContext): StepMemory {
   const memory: StepMemory = {
     context,
     code: undefined,
+    abandoned: abandoned.promise,
     done,
     skipped: replay.skipped,
     get open() {
@@ -92,7 +102,16 @@ export function createStepMemory(context: RunContext): StepMemory {
     get over() {
       return over;
     },
+    end(end) {
+      control.end(end);
+      over ??= new RunEnd(control.ended ?? end);
+      throw over;
+    },
     async enter(name, work) {
+      if (control.ended && !context.spec.hasBackstop && ++stepsAfterEnd > maxStepsAfterEnd) {
+        abandoned.resolve(control.ended);
+        return new Promise<never>(() => undefined);
+      }
       if (over) throw over;
       control.boundary();
       if (open) {

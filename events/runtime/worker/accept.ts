@@ -1,8 +1,8 @@
 import { acceptedTypes, unknownEvent, validEvent } from "../../bus/bus.ts";
 import { type EventDefinition, type Incoming, type StoredCloudEvent, stableId } from "../../catalogue/define-event.ts";
 import { nodeLost } from "../../catalogue/node.ts";
-import { freezeReleased, functionPaused, functionResumed, holdReleased } from "../../catalogue/operator.ts";
-import { definitionOf, shadowsBuiltin } from "../../catalogue/shadowing.ts";
+import { freezeReleased, holdReleased } from "../../catalogue/operator.ts";
+import { builtinEvents, definitionOf, shadowsBuiltin } from "../../catalogue/shadowing.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../runs/journal.ts";
 import { switchesPower, unresolvedIntent, waitsFor } from "../../runs/journal-queries.ts";
@@ -10,6 +10,7 @@ import { humanDuration } from "../../util/duration.ts";
 import { LightsoutError } from "../../util/errors.ts";
 import { personText } from "../../util/text/person-text.ts";
 import { type BaseContext, machineOf } from "../context.ts";
+import { checkSetting } from "../event-rules.ts";
 import { givesWay, isUrgent } from "../run/claim.ts";
 import { refuseHalfInstalled } from "../run/marks.ts";
 import { revertUnstored } from "../run/orders.ts";
@@ -44,17 +45,10 @@ export async function accept(
 ): Promise<Accepted> {
   const definition = definitionOf(runtime.bus.known, incoming);
   if (!definition) throw unknownEvent(incoming.type, acceptedTypes(runtime.bus, incoming.origin));
-  if (definition.origin === "internal" || (definition.origin === "operator" && incoming.origin !== "operator")) {
-    const [who, instead] =
-      definition.origin === "internal" ? ["Lightsout itself", ""] : ["an operator", `Send it as an operator: ${asOperator}. `];
-    throw new LightsoutError("LO_EVENT_FORBIDDEN", `only ${who} may send ${incoming.type}`, {
-      hint: `${instead}Accepted here: ${acceptedTypes(runtime.bus, incoming.origin).join(", ")}`,
-    });
-  }
+  requireOrigin(runtime, definition, incoming);
   const { data: valid, key } = await validEvent(definition, incoming.data);
   how.check?.(definition, valid);
-  refusePast(runtime, valid);
-  if (definition === functionPaused || definition === functionResumed) requireFunction(runtime, key);
+  checkSetting(runtime, definition, valid);
   const outside = incoming.origin === "external";
   if (outside) refuseReserved(incoming.type, valid);
 
@@ -86,6 +80,7 @@ export async function accept(
       time,
       key,
       provenance: {
+        ...(incoming.role && definition.origin === "operator" && !builtinEvents.includes(definition) && { lsrole: incoming.role }),
         ...(incoming.isProgram && { lsauto: true }),
         ...(incoming.since !== undefined && { lssince: new Date(incoming.since).toISOString() }),
       },
@@ -142,21 +137,16 @@ async function isKnown(
   return (await bus.since(definition, key, 0)).some(({ event }) => event.id === id && event.source === source);
 }
 
-/** Refuses an unknown function id, because a pause with a typo would stop nothing. */
-function requireFunction({ specs }: Pick<BaseContext, "specs">, id: string): void {
-  if (specs.some((spec) => spec.id === id)) return;
-  throw new LightsoutError("LO_EVENT_INVALID", `no function has the id ${JSON.stringify(id)}`, {
-    hint: "`lightsout functions` lists them",
-  });
-}
-
-/** Refuses an `until` in the past, because the setting would expire immediately. */
-function refusePast(runtime: Pick<BaseContext, "clock">, data: unknown): void {
-  const { until } = data as { until?: string };
-  if (until === undefined || Date.parse(until) > runtime.clock.now()) return;
-  throw new LightsoutError("LO_EVENT_INVALID", `until ${until} is in the past`, {
-    hint: `The time is now ${new Date(runtime.clock.now()).toISOString()}`,
-  });
+/** Refuses an event whose `origin` excludes its sender. A site can change the origin of its own events, so the error says how. */
+function requireOrigin({ bus }: Pick<BaseContext, "bus">, definition: EventDefinition, incoming: Incoming): void {
+  const { origin, type } = definition;
+  if (origin === "external" || origin === incoming.origin) return;
+  const [who, instead] = origin === "internal" ? ["Lightsout itself", ""] : ["an operator", `Send it as an operator: ${asOperator}. `];
+  const isFixed = builtinEvents.includes(definition) || definition.command || definition.schedule;
+  const more = isFixed
+    ? `Accepted here: ${acceptedTypes(bus, incoming.origin).join(", ")}`
+    : `Its origin is "${origin}". In defineEvent, origin: "operator" admits operators, and origin: "external" any connected program`;
+  throw new LightsoutError("LO_EVENT_FORBIDDEN", `only ${who} may send ${type}`, { hint: instead + more });
 }
 
 /** How an operator sends an event, for the hints of errors. */

@@ -18,3 +18,13 @@ export const harmlessJson = (json: string): string =>
 
 /** Shortens a text to `most` characters. */
 export const cut = (text: string, most: number): string => (text.length > most ? `${text.slice(0, most - 1)}…` : text).toWellFormed();
+
+/**
+ * A message from a pod, a device or another program, as one line of at most `most` characters. It ends between words, because secrets are
+ * masked later, and a part of a secret would not be recognised.
+ */
+export function excerpt(text: string, most: number): string {
+  const line = harmless(text.trim().replace(/[\r\n]+/g, " "));
+  const end = line.length > most ? Math.max(line.lastIndexOf(" ", most - 2), line.lastIndexOf('"', most - 2)) : -1;
+  return cut(end > 0 ? `${line.slice(0, end + 1)}…` : line, most);
+}

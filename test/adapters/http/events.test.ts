@@ -123,16 +123,6 @@ describe("POST /v1/events", () => {
     expect(await send("POST", "/v1/events", { type: "run-cancel-requested", data: { run: "no" } })).toMatchObject({ status: 404 });
     expect(operator.accepted).toEqual([]);
   });
-
-  it("limits a statement that a machine is off to 24 hours, as the route for attestations does", async () => {
-    const { send, operator } = createRig();
-    operator.now = () => Date.parse("2026-01-01T00:00:00Z");
-    const attest = (until: string) =>
-      send("POST", "/v1/events", { type: "off-attested", data: { machine: "r740-01", reason: "its cord is pulled", until } });
-    expect(await attest("2026-01-02T00:00:01Z")).toMatchObject({ status: 422, body: { code: "LO_EVENT_INVALID" } });
-    expect(operator.accepted).toEqual([]);
-    expect((await attest("2026-01-02T00:00:00Z")).status).toBe(202);
-  });
 });
 
 describe("POST /v1/dead/:seq/replay", () => {

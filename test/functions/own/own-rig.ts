@@ -1,3 +1,4 @@
+import { encode } from "#adapters/nats/log.ts";
 import { builtinFunctions } from "#functions/builtin.ts";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { rack, startRig } from "../rig.ts";
@@ -19,4 +20,14 @@ export async function startOwn(functions, options = {}) {
   };
   const problems = async () => (await rig.entries()).filter(({ severity }) => severity !== "news");
   return { rig, box: rig.world.machine(machine), send, open, problems };
+}
+
+/** Makes a store refuse large records, as NATS does. */
+export function limitRecords({ log }, bytes) {
+  const { append } = log;
+  const link = { where: "nats", nc: { info: { max_payload: bytes } } };
+  log.append = async (stream, subject, data, options) => {
+    encode(link, subject, data);
+    return append(stream, subject, data, options);
+  };
 }
