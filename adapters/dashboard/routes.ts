@@ -54,7 +54,7 @@ function createViews(screen: ScreenApi): (who: { readonly role: Role }) => Scree
     const boards = new WeakMap<Board, Board>();
     const board = async (): Promise<Board> => {
       const whole = await screen.board();
-      const shown = boards.get(whole) ?? redactDifferences(whole, role);
+      const shown = boards.get(whole) ?? redactDifferences(whole, role, screen);
       boards.set(whole, shown);
       return shown;
     };

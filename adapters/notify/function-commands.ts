@@ -1,4 +1,4 @@
-import { type ChatCommand, type EventDefinition, invalidEvent, outcomeOfEnd, outcomeText, parseEvent, withinOr } from "#events";
+import { type ChatCommand, type EventDefinition, harmless, invalidEvent, outcomeOfEnd, outcomeText, parseEvent, withinOr } from "#events";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { newNotice } from "./notices.ts";
 import { createMatters } from "./notification.ts";
@@ -71,7 +71,7 @@ async function readArguments(event: CommandEvent, texts: Record<string, string |
 export async function readReply(run: string, { operator, policy }: NotifierContext): Promise<string | undefined> {
   const last = (await operator.run(run))?.journal.at(-1);
   if (last?.is !== "finished") return undefined;
-  if (last.status !== "ok") return policy.withLocalTimes(outcomeText(outcomeOfEnd(last)));
+  if (last.status !== "ok") return policy.withLocalTimes(harmless(outcomeText(outcomeOfEnd(last))));
   // An untyped handler can return anything.
   const reply: unknown = last.reason ?? last.result ?? "";
   return (typeof reply === "string" ? reply.trim() : JSON.stringify(reply)) || "Done.";

@@ -44,7 +44,7 @@ export function describe(
   if (!isOne && !canApprove) steps.push("lightsout attention");
   // The descriptions give way to the next action, but a question that can be approved is always shown whole.
   const room = longestText - [text, ...steps, ""].join("\n").length;
-  const described = canApprove || lines.length === 0 ? lines : cut(lines.join("\n"), Math.max(room, 100)).split("\n");
+  const described = canApprove || lines.length === 0 ? lines : truncateLines(lines, Math.max(room, 100));
   return { text, lines: [...described, ...steps], advice, canApprove, help: (lead ?? first)?.help };
 }
 
@@ -154,5 +154,6 @@ export const statesOf = (rows: readonly MachineRow[]): string[] =>
 /** Names with the verb "to be", such as `gpu-1, gpu-2 are`. */
 export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${plural(names.length, "is", "are")}`;
 
-/** Truncates lines to the length of a message. */
-export const truncateLines = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");
+/** Truncates lines to the length of a message. Each stays one line, so that a quoted error cannot pass as our advice. */
+export const truncateLines = (lines: readonly string[], most = longestText): string[] =>
+  cut(lines.map(harmless).join("\n"), most).split("\n");

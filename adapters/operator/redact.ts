@@ -1,4 +1,4 @@
-import { isObject, mapInSlices, maxEventDepth, systemClock } from "#events";
+import { isObject, LightsoutError, mapInSlices, maxEventDepth, systemClock } from "#events";
 import { hidden, withoutArguments } from "../machineconfig/arguments.ts";
 
 /** Viewers get no values of machine configurations. The other roles get what `config diff` shows. */
@@ -8,10 +8,14 @@ const isLong = (value: unknown): value is readonly unknown[] => Array.isArray(va
 
 /**
  * The same API, with everything that its methods return, yield or pass to a callback redacted for a role. Every interface reads through
- * this, so a new route or method is covered too.
+ * this, so a new route or method is covered too. If the API has a member `mask`, the site's secrets are masked as well.
  */
 export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
-  const redact = (value: unknown): unknown => redactValue(value, role, true);
+  const mask = maskOf(api);
+  const redact = (value: unknown): unknown => redactValue(value, { role, mask, isShown: true });
+  const maskError = (error: unknown): never => {
+    throw mask && error instanceof LightsoutError ? Object.assign(error, { message: mask(error.message) }) : error;
+  };
   const redactCallback = (argument: unknown): unknown =>
     typeof argument === "function" ? (...values: unknown[]) => argument(...values.map(redact)) : argument;
   /** Redacts the long lists among the fields of an answer in slices. */
@@ -28,37 +32,56 @@ export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
   return new Proxy(api, {
     get(target, key) {
       const member: unknown = Reflect.get(target, key);
-      if (typeof member !== "function") return member;
+      // A dead letter's event is sent again, and not shown.
+      if (typeof member !== "function" || key === "deadEvent") return member;
       // A plan is made now, without secrets. It quotes differences as JSON within JSON, which would be taken for truncated values.
-      if (key === "plan" && role !== "viewer") return member;
+      if (key === "plan" && role !== "viewer") return async (event: unknown) => redactValue(await member.call(target, event), { mask });
       return (...given: unknown[]) => {
         const result = member.apply(target, given.map(redactCallback));
-        if (result instanceof Promise) return result.then(redactLong);
+        if (result instanceof Promise) return result.then(redactLong, maskError);
         return result?.[Symbol.asyncIterator] ? redactEach(result) : redact(result);
       };
     },
   });
 }
 
-/** Redacts the configuration differences in every text of a value. The value is not changed, and parts without any keep their identity. */
-export const redactDifferences = <Value>(value: Value, role: Reader): Value => redactValue(value, role, false) as Value;
+/**
+ * Redacts the configuration differences in every text of a value. The value is not changed, and parts without any keep their identity.
+ *
+ * @param from the API that has returned the value, for its `mask`
+ */
+export const redactDifferences = <Value>(value: Value, role: Reader, from: object = {}): Value =>
+  redactValue(value, { role, mask: maskOf(from) }) as Value;
 
 /** The deepest event, within a journal or a list. Lightsout has never stored a configuration difference below this. */
 const maxDepth = maxEventDepth + 16;
 
-/**
- * @param isShown also hides the kernel arguments of a network boot, and whatever is nested too deeply to be sent. A backup keeps both,
- * because its runs need them
- */
-function redactValue(value: unknown, role: Reader, isShown: boolean, depth = 0): unknown {
-  if (typeof value === "string") return value.includes(" declared") ? redactText(value, role) : value;
+interface Redaction {
+  readonly role?: Reader;
+  readonly mask?: ((text: string) => string) | undefined;
+  /** Also hides the kernel arguments of a network boot, and whatever is nested too deeply to be sent. A backup's runs need both. */
+  readonly isShown?: true;
+}
+
+const maskOf = (api: object): Redaction["mask"] => Reflect.get(api, "mask");
+
+/** A secret may also be the name of a machine. Clients send names, ids and commands back, so only sentences are masked. */
+const isSentence = (text: string): boolean => text.includes(" ") && !text.startsWith("lightsout ");
+const idKeys: ReadonlySet<string> = new Set(["id", "step"]);
+
+function redactValue(value: unknown, how: Redaction, depth = 0): unknown {
+  const { isShown, mask, role } = how;
+  if (typeof value === "string") {
+    const text = role && value.includes(" declared") ? redactText(value, role) : value;
+    return mask && isSentence(text) ? mask(text) : text;
+  }
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
   if (depth > maxDepth) return isShown ? "(omitted: nested too deeply)" : value;
   if (Array.isArray(value)) {
     // A callback would double the stack that each level needs.
     let items: unknown[] | undefined;
     for (let index = 0; index < value.length; index += 1) {
-      const shown = redactValue(value[index], role, isShown, depth + 1);
+      const shown = redactValue(value[index], how, depth + 1);
       if (Object.is(shown, value[index])) continue;
       items ??= [...value];
       items[index] = shown;
@@ -69,8 +92,9 @@ function redactValue(value: unknown, role: Reader, isShown: boolean, depth = 0):
   let copy: Record<string, unknown> | undefined;
   for (const key in fields) {
     const item = fields[key];
+    if (typeof item === "string" && idKeys.has(key) && !item.includes(" declared")) continue;
     const isBootArguments = isShown && key === "args" && "initramfs" in fields;
-    const shown = isBootArguments ? withoutArguments(item, "extraKernelArgs") : redactValue(item, role, isShown, depth + 1);
+    const shown = isBootArguments ? withoutArguments(item, "extraKernelArgs") : redactValue(item, how, depth + 1);
     if (Object.is(shown, item)) continue;
     copy ??= { ...fields };
     copy[key] = shown;

@@ -4,6 +4,7 @@ import {
   adminActions,
   approvalDecided,
   approvalRefusal,
+  builtinEvents,
   type Entry,
   type EventDefinition,
   explain,
@@ -33,7 +34,7 @@ import { checkProgramEvent } from "./programs.ts";
  */
 export async function submitEvent(
   operator: OperatorApi,
-  event: Incoming & { readonly actor: string },
+  { role, ...event }: Incoming & { readonly actor: string },
   requireRole: (role: Role, what: string) => void,
   isByName = false,
 ): Promise<Accepted> {
@@ -47,7 +48,11 @@ export async function submitEvent(
     if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);
     // Source and id name a run. A program must not take the name of one that Lightsout or a person will start.
     const source = event.isProgram ? `program/${encodeURIComponent(event.actor)}/${event.source}` : event.source;
-    return await operator.accept(addressed(operator, { ...(isBuiltin ? withDefaults(event) : event), source }, isByName) as CheckedEvent);
+    // A function acts for the sender only on a site's own event. On a built-in event it is a hook.
+    const isOwn = !isBuiltin || !builtinEvents.some(({ type }) => type === event.type);
+    return await operator.accept(
+      addressed(operator, { ...(isOwn ? { ...event, ...(role && { role }) } : withDefaults(event)), source }, isByName) as CheckedEvent,
+    );
   } catch (error) {
     if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });

@@ -19,7 +19,7 @@ export function startMqtt(
       clock,
       dashboard,
       log,
-      attention: redactedFor("viewer", attention),
+      attention: redactedFor("viewer", { ...attention, mask: runtime.secrets.mask }),
       operator: redactedFor("viewer", operator),
       ingress: ingressName("mqtt"),
       broker: mqtt,

@@ -204,7 +204,7 @@ export interface Incoming {
   readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;
-  /** The role of the authenticated sender. Only a site's own events need it. */
+  /** The role of the authenticated sender, if the event is the site's own. */
   readonly role?: SenderRole;
   /** The authenticated sender is a program, so the event is no person's order. */
   readonly isProgram?: boolean | undefined;

@@ -4,12 +4,14 @@ import {
   type BuiltinType,
   builtinTypeOf,
   createPause,
+  createSecrets,
   isEventOf,
   isObject,
   type Json,
   type LogRecord,
   type RuntimeContext,
   readNewest,
+  type SiteSecrets,
   type StoredCloudEvent,
   stableId,
 } from "#events";
@@ -75,12 +77,13 @@ function isWanted({ data, subject, type }: PublicEvent, filter: FeedFilter): boo
 }
 
 /** Creates the public feed. It only reads stored events, so no reader can delay an event or a run. */
-export function createEventFeed(runtime: Runtime): EventFeed {
+export function createEventFeed(runtime: Runtime, secrets = createSecrets()): EventFeed {
   const { log } = runtime.store;
   const select = (records: readonly LogRecord[], filter: FeedFilter = {}): PublicEvent[] =>
     records.flatMap((record) => publicEventOf(runtime, record) ?? []).filter((event) => isWanted(event, filter));
 
-  return redactedFor<EventFeed>("viewer", {
+  return redactedFor<EventFeed & Pick<SiteSecrets, "mask">>("viewer", {
+    mask: secrets.mask,
     position: () => log.position("events"),
     async read(after) {
       const records = await log.read("events", ">", { after, limit: pageSize });

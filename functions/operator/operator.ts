@@ -24,6 +24,7 @@ import {
   type RunSummary,
   type RuntimeContext,
   readJournal,
+  type SiteSecrets,
   shareReadings,
   summaryFromJournal,
   type Titled,
@@ -96,7 +97,7 @@ export const guardsForViews =
   };
 
 /** Creates the API for everything that operators can read and request. HTTP, the command line and the other interfaces are built on it. */
-export function createOperatorApi(options: OperatorOptions): OperatorApi {
+export function createOperatorApi(options: OperatorOptions): OperatorApi & Pick<SiteSecrets, "mask"> {
   const { configs, ingress, drills, limits, pinOf, ports, stopFile, version, worker } = options;
   const { runtime, runs } = worker;
   const { store } = runtime;
@@ -191,7 +192,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     vendorReports: (machine, now) => readReports(machine, now, ports, onClock(runtime.clock)),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
-    feed: createEventFeed(runtime),
+    mask: runtime.secrets.mask,
+    feed: createEventFeed(runtime, runtime.secrets),
     audit: (filter) => readAudit(runtime, filter),
     note,
     ...createConsoles(runtime, { ...ports, consoleOf: options.consoleOf }, { frozen, note }),

@@ -1,4 +1,4 @@
-import { BusyError, DeviceError, type Effect, LightsoutError, messageOf, TooLongError } from "#events";
+import { BusyError, DeviceError, type Effect, excerpt, LightsoutError, messageOf, TooLongError } from "#events";
 import { field, items, text } from "./json.ts";
 
 export interface ApiCall {
@@ -52,7 +52,7 @@ const isVerdict = (said: readonly string[]) => said.some((one) => /disruption ?b
  */
 export function refusedError(call: ApiCall, status: number, body: unknown, raw: string, retryAfterMs: number | undefined): DeviceError {
   const reason = text(field(body, "reason")) ?? "";
-  const message = text(field(body, "message")) ?? raw.slice(0, 200);
+  const message = text(field(body, "message")) ?? excerpt(raw, 200);
   const unreachable = status >= 500;
   // Admission comes before storage, and only this text tells a dead webhook from other internal errors.
   const isWebhookDown = status === 500 && message.includes("failed calling webhook");

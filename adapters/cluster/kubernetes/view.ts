@@ -1,4 +1,4 @@
-import { cut } from "#events";
+import { excerpt } from "#events";
 import { countsGpus, type NodeCondition, type NodeView, workAnnotations } from "../port.ts";
 import { conditionReports, isGpuCondition } from "./gpu-reports.ts";
 import { entries, field, items, strings, text } from "./json.ts";
@@ -50,7 +50,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     kubeletVersion: info("kubeletVersion"),
     ready: readiness(condition),
     ...(readyReason === undefined ? {} : { readyReason }),
-    ...(readyMessage && { readyMessage: cut(readyMessage, maxMessage) }),
+    ...(readyMessage && { readyMessage: excerpt(readyMessage, maxMessage) }),
     ...(conditions.length > 0 && { conditions }),
     ...(readySince === undefined ? {} : { readySince }),
     controlPlane: Object.hasOwn(labels, "node-role.kubernetes.io/control-plane"),
@@ -136,7 +136,7 @@ const maxMessage = 500;
 function trueCondition(condition: unknown): NodeCondition[] {
   const [type, reason, message, since] = ["type", "reason", "message", "lastTransitionTime"].map((key) => text(field(condition, key)));
   if (field(condition, "status") !== "True" || !type || type === "Ready" || isGpuCondition(type, reason)) return [];
-  return [{ type, ...(reason && { reason }), ...(message && { message: cut(message, maxMessage) }), ...(since && { since }) }];
+  return [{ type, ...(reason && { reason }), ...(message && { message: excerpt(message, maxMessage) }), ...(since && { since }) }];
 }
 
 function taintText(taint: unknown): string[] {

@@ -1,6 +1,6 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { Code } from "@connectrpc/connect";
-import { LightsoutError, type Permit, UnsupportedError } from "#events";
+import { excerpt, LightsoutError, type Permit, UnsupportedError } from "#events";
 import type { DeadMember, EtcdAlarm, TalosEtcd, TalosReceipt } from "../port.ts";
 import { sent } from "./acts.ts";
 import { type Client, checkedMessage, onlyMessage } from "./client.ts";
@@ -94,7 +94,7 @@ async function readFailure(client: Client, signal: AbortSignal | undefined): Pro
   const etcd = await readService(client, signal);
   if (etcd?.state !== "Failed") return undefined;
   const { msg = "Talos gives no reason", ts } = etcd.events?.events.at(-1) ?? {};
-  return `${msg.slice(0, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
+  return `${excerpt(msg, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
 }
 
 /** Well below the largest message that Talos accepts. */

@@ -1,5 +1,14 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { DeviceError, type DeviceErrorCode, type Effect, LightsoutError, messageOf, TooLongError, UnsupportedError } from "#events";
+import {
+  DeviceError,
+  type DeviceErrorCode,
+  type Effect,
+  excerpt,
+  LightsoutError,
+  messageOf,
+  TooLongError,
+  UnsupportedError,
+} from "#events";
 import { PeerError } from "./handshake.ts";
 
 /** The operation that failed. */
@@ -135,4 +144,4 @@ function nodeCode(error: unknown): string | undefined {
   return undefined;
 }
 
-const shorten = (text: string) => text.replaceAll(/\s+/g, " ").trim().slice(0, 300);
+const shorten = (text: string) => excerpt(text.replaceAll(/\s+/g, " "), 300);

@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type Permit, UnsupportedError } from "#events";
+import { excerpt, type Permit, UnsupportedError } from "#events";
 import type { UpgradeOptions, UpgradeReceipt } from "../port.ts";
 import { sent } from "./acts.ts";
 import { type Admitted, type Client, onlyMessage } from "./client.ts";
@@ -40,7 +40,7 @@ async function install(act: Admitted, image: string, timeoutMs: number): Promise
     const lastOutput = () => (log.length > 0 ? `; its last output: ${log.slice(-3).join(" / ")}` : "");
     try {
       for await (const { progress } of calls.upgrade({ containerd: storeOf("system"), source: { imageName: image } }, options)) {
-        if (progress?.response.case === "message" && log.push(progress.response.value.trim().slice(0, 300)) > lastLines) log.shift();
+        if (progress?.response.case === "message" && log.push(excerpt(progress.response.value, 300)) > lastLines) log.shift();
         if (progress?.response.case === "exitCode") exit = progress.response.value;
       }
     } catch (error) {

@@ -1,4 +1,4 @@
-import { DeviceError, type DeviceErrorCode, jsonOf, type Permit } from "#events";
+import { DeviceError, type DeviceErrorCode, excerpt, jsonOf, type Permit } from "#events";
 import { at, type Fields, text } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
@@ -38,7 +38,7 @@ export function createApi(options: HttpDevice): Api {
     if (reply.status === 200 && (data !== undefined || request.changes)) return data;
     // Proxmox puts its reason into the status line, and newer versions into the body too.
     const reason = (text(body, "message") ?? reply.reason).replaceAll(password, "***");
-    const message = `${reply.status} ${reason.replace(/\s+/g, " ").slice(0, 300)}`;
+    const message = `${reply.status} ${excerpt(reason, 300)}`;
     const { code, hint } = judge(reply.status, message);
     const refused = reply.status < 500 || changedNothing(message);
     const about = { target: machine, operation, effect: request.changes && !refused ? "unknown" : "none" } as const;

@@ -1,3 +1,4 @@
+import { excerpt } from "#events";
 import { type Fields, numeric, text, timeOf } from "../fields.ts";
 import { meaningOf } from "../ipmi/commands/sel-events.ts";
 import type { LogEntry } from "../port.ts";
@@ -12,7 +13,7 @@ export function entryOf(entry: Fields): LogEntry {
   return {
     ...(time !== undefined && { at: new Date(time).toISOString() }),
     severity: severity === "ok" || severity === "warning" || severity === "critical" ? severity : "unknown",
-    message: message.slice(0, 500),
+    message: excerpt(message, 500),
     ...(power && { power }),
     ...(opened && { opened }),
   };

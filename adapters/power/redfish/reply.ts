@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, type DeviceErrorCode, isObject } from "#events";
+import { type Clock, DeviceError, type DeviceErrorCode, excerpt, isObject } from "#events";
 import { at, list, text, texts } from "../fields.ts";
 
 /** One response of the BMC, whatever its status. */
@@ -38,7 +38,7 @@ export function notesOf(body: unknown): readonly Note[] {
 export function summarize(status: number, body: unknown, secret: string): string {
   const note = notesOf(body)[0];
   const detail = note ? `${status} ${[note.key, note.message].filter((part) => part !== "").join(": ")}` : String(status);
-  return (secret.length > 3 ? detail.replaceAll(secret, "***") : detail).replace(/\s+/g, " ").slice(0, 300);
+  return excerpt((secret.length > 3 ? detail.replaceAll(secret, "***") : detail).replace(/\s+/g, " "), 300);
 }
 
 /** The BMC has no free session. It says so with 400 (iLO), 401, 403 or 503 (iDRAC's RAC0218). */

@@ -21,9 +21,9 @@ export const secretsOf = ({ secrets }: Pick<BaseContext, "secrets">, { own, uses
  */
 const shownFields = ["ask", "before", "error", "note", "plan", "reason", "seen", "undo"];
 
-function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields): Fields {
+function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields, keys = shownFields): Fields {
   let masked = fields;
-  for (const key of shownFields) {
+  for (const key of keys) {
     const value: unknown = Reflect.get(fields, key);
     const shown = secrets.mask(value);
     if (shown !== value) masked = { ...masked, [key]: shown };
@@ -32,7 +32,10 @@ function maskFields<Fields extends object>(secrets: SiteSecrets, fields: Fields)
 }
 
 /** Returns a journal entry in the form in which it is stored, with its secrets masked or sealed. */
-export function maskFact(secrets: SiteSecrets, fact: Fact): Fact {
+export function maskFact(runtime: Pick<BaseContext, "secrets">, spec: FunctionSpec, fact: Fact): Fact {
+  const secrets = secretsOf(runtime, spec);
+  // A built-in function reads no secrets, but it quotes pods and devices.
+  if (secrets === none) return maskFields(runtime.secrets, fact, ["ask", "before", "error", "reason", "seen"]);
   if (fact.is === "waiting" && fact.overdue) return { ...fact, overdue: secrets.whole.mask(fact.overdue) };
   if (fact.is === "obliged") return { ...fact, obligation: maskFields(secrets, fact.obligation) };
   if (fact.is === "finished" && fact.result) return { ...maskFields(secrets, fact), result: secrets.mask(fact.result) };

@@ -80,7 +80,7 @@ export async function accept(
       time,
       key,
       provenance: {
-        ...(incoming.role && definition.origin === "operator" && !builtinEvents.includes(definition) && { lsrole: incoming.role }),
+        ...(incoming.role && definition.origin === "operator" && { lsrole: incoming.role }),
         ...(incoming.isProgram && { lsauto: true }),
         ...(incoming.since !== undefined && { lssince: new Date(incoming.since).toISOString() }),
       },

@@ -9,7 +9,7 @@ import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import { forgetExecuting } from "../run/crashes.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
-import { maskFact, secretsOf } from "../run/masking.ts";
+import { maskFact } from "../run/masking.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import { createIndexWriter, type IndexWriter } from "./run-index.ts";
 
@@ -184,11 +184,10 @@ function activeRunOf(
   const name = { run, function: spec.id, key: started.key };
   const writer = { store, clock, worker: runtime.worker(), signal: control.signal, givesUp: () => control.stopping };
   const journal = createJournal({ ...writer, run, subject, entries, last });
-  const secrets = secretsOf(runtime, spec);
   const watched: Journal = {
     ...journal,
     async append(given) {
-      const fact = maskFact(secrets, given);
+      const fact = maskFact(runtime, spec, given);
       const stored = await journal.append(fact);
       // The log has no journal, but must tell an orderly handover from a takeover after a crash.
       const handover = fact.is === "fenced" && { wasReleased: entries.at(-2)?.is === "released" };
@@ -203,6 +202,6 @@ function activeRunOf(
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });
-  const showMasked: typeof show = (state) => show({ ...state, reason: secrets.mask(state.reason) });
+  const showMasked: typeof show = (state) => show({ ...state, reason: runtime.secrets.mask(state.reason) });
   return { context: { ...base, show: showMasked }, decisions: [], executing: undefined, flushed, listed };
 }

@@ -4,6 +4,7 @@ import {
   type Drill,
   type Entry,
   type FunctionSpec,
+  harmless,
   isObject,
   isRepair,
   isSameJson,
@@ -58,7 +59,7 @@ export const collected = (journal: readonly Entry[]): ReturnType<typeof resultOf
 export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => lastFinding(journal);
 
 function line(source: string, parts: unknown, at = 0, between = ", "): QuestionEvidence[] {
-  const says = [parts].flat().filter(Boolean).join(between);
+  const says = [parts].flat().filter(Boolean).map(String).map(harmless).join(between);
   return says === "" ? [] : [{ source, says, at }];
 }
 

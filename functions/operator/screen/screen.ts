@@ -1,5 +1,5 @@
 import { type DownCard, redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
-import { cached, dayMs, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
+import { cached, dayMs, LightsoutError, type RunSummary, type RuntimeContext, readJournal, type SiteSecrets } from "#events";
 import { nodesSeen } from "../../shared/fleet/nodes-seen.ts";
 import { traitsById } from "../../shared/rules/traits.ts";
 import { listGpus } from "../gpus.ts";
@@ -23,7 +23,7 @@ function untilChanged({ clock, picture }: Pick<RuntimeContext, "clock" | "pictur
 }
 
 /** Creates the API that the dashboard reads. It does no work until it is called. */
-export function createScreen(sources: ScreenSources): ScreenApi {
+export function createScreen(sources: ScreenSources): ScreenApi & Pick<SiteSecrets, "mask"> {
   const { operator, ports, runs, runtime } = sources;
   const { clock, site, store } = runtime;
   const traitsOf = traitsById(runtime.specs);
@@ -39,6 +39,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
     return card;
   };
   return {
+    mask: runtime.secrets.mask,
     now: () => Math.round(clock.now()),
     board,
     async machine(name) {

@@ -1,6 +1,6 @@
 // Decides whether the workloads of a lost machine run again.
 import type { ClaimedVolume, Replica } from "#adapters/cluster/port.ts";
-import { cut, type Displaced, type DisplacedWorkload, dayMs, hourMs, minuteMs, present } from "#events";
+import { type Displaced, type DisplacedWorkload, dayMs, excerpt, hourMs, minuteMs, present } from "#events";
 
 export const stuckAfterMs = 10 * minuteMs;
 /** A running pod may be loading a model or replaying a log. */
@@ -147,7 +147,7 @@ function findMissing(known: DisplacedWorkload, seen: Sighting): Pick<DisplacedWo
 const isStarting = ({ error, isDeleting, isRunning }: Replica): boolean => isRunning && !isDeleting && error === undefined;
 
 function podText({ error, isDeleting, isRunning, name, node }: Replica): string {
-  const detail = error === undefined ? "" : ` (${cut(error, 300)})`;
+  const detail = error === undefined ? "" : ` (${excerpt(error, 300)})`;
   if (node === undefined) return `pod ${name} is not scheduled${detail}`;
   if (isDeleting) return `pod ${name} is still terminating on ${node}`;
   return `pod ${name} is not ${isRunning ? "Ready" : "running"} on ${node}${detail}`;
@@ -157,7 +157,7 @@ function podText({ error, isDeleting, isRunning, name, node }: Replica): string 
 function volumeText(pod: Replica | undefined, claims: readonly string[], { node: lost, volumes }: Sighting): string | undefined {
   for (const { attachments, isExclusive, name } of (pod?.claims ?? claims).flatMap((claim) => volumes.get(claim) ?? [])) {
     const failed = attachments.find(({ error, node }) => error !== undefined && (node === lost || node === pod?.node));
-    if (failed?.error) return `volume ${name} on ${failed.node}: ${cut(failed.error, 300)}`;
+    if (failed?.error) return `volume ${name} on ${failed.node}: ${excerpt(failed.error, 300)}`;
     // Without a pod, only an unfinished detach counts, because another workload may be using the volume.
     const isHeld = attachments.some(({ isDetaching, node }) => node === lost && (pod ? pod.node !== lost : isDetaching));
     if (isExclusive && isHeld) return `volume ${name} is still attached to ${lost}`;

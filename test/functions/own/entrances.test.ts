@@ -41,7 +41,8 @@ function entrancesOf({ clock, lightsout: { operator, worker }, pass, phones }) {
   const through =
     (method) =>
     async ({ data, role, type }) => {
-      const { runs } = await post(role, `chat-relay-${role === "viewer" ? role : "operator"}`, {
+      if (role === "viewer") return phones.write(role, `relay-viewer ${method} ${type} ${JSON.stringify(data)}`);
+      const { runs } = await post(role, "chat-relay-operator", {
         method,
         type,
         json: JSON.stringify(data),

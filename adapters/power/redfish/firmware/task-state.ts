@@ -1,4 +1,4 @@
-import { isObject, present } from "#events";
+import { excerpt, isObject, present } from "#events";
 import { type Fields, fields, link, list, numeric, text } from "../../fields.ts";
 import type { FirmwareTask } from "../../firmware/port.ts";
 import { idOf } from "../paths.ts";
@@ -79,7 +79,7 @@ export function taskOf(body: Fields, kind: FirmwareTask["kind"], quirks: Quirks)
 /** BMCs repeat the URL of an image in their messages. */
 export const withoutSecret = (words: string): string => words.replace(/\/[0-9a-f]{32}\//g, "/***/");
 
-const rawOf = (word = "no state", message = ""): string => withoutSecret(message === "" ? word : `${word}: ${message}`).slice(0, 300);
+const rawOf = (word = "no state", message = ""): string => excerpt(withoutSecret(message === "" ? word : `${word}: ${message}`), 300);
 
 /** The start of the id of a task that stands for the state of the UpdateService. */
 export const serviceTaskId = "update-service";

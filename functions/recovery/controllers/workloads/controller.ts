@@ -93,7 +93,12 @@ export function workloadsController(runtime: RuntimeContext, { cluster, inventor
         // An outage of the API has its own problem.
         if (!seen?.reachable) return earlyMs;
         const nodes = new Map(seen.nodes.map((node) => [node.name, node]));
-        const readings = { nodes, desired: new Map(), read: createWorkloadReader(cluster, signal), lostCounts: countLostPods(due) };
+        const readings = {
+          nodes,
+          desired: new Map(),
+          read: createWorkloadReader(cluster, signal, runtime.secrets.mask),
+          lostCounts: countLostPods(due),
+        };
         await each(due, 4, (record) => follow(record, readings, signal));
         return due.some((record) => isRecent(record) && record.workloads.some(isFollowed)) ? earlyMs : minuteMs;
       },

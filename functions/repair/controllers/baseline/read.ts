@@ -3,7 +3,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { type BaselineKind, baselineKinds } from "#adapters/operator/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
-import { cut, explain, ignoreDeviceFailure, withTimeout } from "#events";
+import { cut, excerpt, explain, ignoreDeviceFailure, withTimeout } from "#events";
 import type { Ports } from "../../../shared/define/define.ts";
 import { runsOtherOs } from "../../../shared/probes/talos-health.ts";
 import { otherAddresses } from "../../../shared/rules/addresses.ts";
@@ -24,7 +24,7 @@ const maxText = 320;
 
 function whyUnread(error: unknown): string {
   ignoreDeviceFailure(error);
-  return cut(explain(error), maxText);
+  return excerpt(explain(error), maxText);
 }
 
 /** Reads what a Ready machine provides. If a source such as Talos fails, the kinds that come from that source are listed as unread. */

@@ -2,7 +2,7 @@ import type { NodeCondition } from "#adapters/cluster/port.ts";
 import type { Clue } from "#adapters/operator/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
 import { wrongDateText } from "#adapters/os/port.ts";
-import { cut, harmless, type PartFault } from "#events";
+import { excerpt, type PartFault } from "#events";
 import { bootErrorText, serviceText } from "../talos-health.ts";
 import { lackOfGpus, problemsOf, type Symptoms } from "./facts.ts";
 
@@ -14,7 +14,7 @@ const maxLength = 300;
 export function noted(source: Clue["source"], text: string, { now, record }: Symptoms, when?: number | string): Clue {
   const given = typeof when === "string" ? Date.parse(when) : when;
   const at = given !== undefined && Number.isFinite(given) ? given : (record?.trouble?.downSince ?? now);
-  return { source, at: new Date(at).toISOString(), text: cut(harmless(text), maxLength) };
+  return { source, at: new Date(at).toISOString(), text: excerpt(text, maxLength) };
 }
 
 /** The kubelet's explanation of why its Node is not Ready; empty unless the Ready condition is False. */
