@@ -3,8 +3,9 @@ import { Command, CommanderError } from "commander";
 import { LightsoutError, messageOf, systemClock } from "#plain";
 import { createClient } from "./client.ts";
 import { exitCodes, Failure } from "./failure.ts";
+import { checkCommandLine, refuseEmptyValues, unusedOptionWarnings } from "./global-options.ts";
 import { loadCommands } from "./groups.ts";
-import { type CommandHelp, helpOf, setProgramHelp, withSuggestion } from "./help.ts";
+import { type CommandHelp, helpOf, setProgramHelp, usageFailure } from "./help.ts";
 import { type Line, layOut, pageOf, wrapped } from "./layout.ts";
 import { targetOf } from "./logins.ts";
 import type { CliHooks, Shell } from "./shell.ts";
@@ -41,8 +42,9 @@ async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number
   const leave = (code: number) => {
     left.code = code;
   };
-  if (argv.includes("help") && (await runProblemHelp(hooks, argv))) return 0;
   const program = await assemble(hooks, leave, argv[0]);
+  checkCommandLine(program, argv);
+  if (argv.includes("help") && (await runProblemHelp(hooks, argv))) return 0;
   setProgramHelp(program, { all: argv.includes("--all") });
   await program.parseAsync([...argv], { from: "user" });
   return left.code;
@@ -51,6 +53,7 @@ async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number
 /** Handles `help problem`, because Commander's help knows only commands. Returns false for any other command line. */
 async function runProblemHelp(hooks: CliHooks, argv: readonly string[]): Promise<boolean> {
   const program = createProgram(hooks);
+  explainUsageErrors(program);
   const [command, topic, kind] = program.parseOptions([...argv]).operands;
   if (command !== "help" || topic !== "problem") return false;
   const { showProblemHelp } = await import("./problem-help.ts");
@@ -67,9 +70,9 @@ async function assemble(hooks: CliHooks, leave: (code: number) => void, only?: s
     add(program, shell);
   }
   program.helpCommand("help [command]", "show the help of a command; --all lists every command; help problem <kind> explains a problem");
-  for (const command of program.commands) nameInErrors(command, command.name());
+  explainUsageErrors(program);
   refuseSecondGroup(program);
-  program.hook("preAction", (_, command) => checkOptions(command));
+  program.hook("preAction", (_, command) => refuseEmptyValues(command));
   return program;
 }
 
@@ -87,16 +90,14 @@ function createProgram(hooks: CliHooks): Command {
     .option("--json", "print one JSON document")
     .configureHelp({ showGlobalOptions: true, helpWidth, minWidthToWrap: 20, subcommandTerm: (command) => command.name() })
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })
-    .showSuggestionAfterError()
-    .exitOverride();
+    .showSuggestionAfterError();
 }
 
-/** Adds the command's name to usage errors, so that the hint can point to that command's help. */
-function nameInErrors(command: Command, about: string): void {
+function explainUsageErrors(command: Command): void {
   command.exitOverride((error) => {
-    throw Object.assign(error, { about });
+    throw error.exitCode === 0 ? error : usageFailure(command, error);
   });
-  for (const part of command.commands) nameInErrors(part, `${about} ${part.name()}`);
+  for (const part of command.commands) explainUsageErrors(part);
 }
 
 /** Commander keeps only the last value of an option. Without this, `hold --rack a --rack b` would hold one rack and report success. */
@@ -111,23 +112,15 @@ function refuseSecondGroup(command: Command): void {
   for (const part of command.commands) refuseSecondGroup(part);
 }
 
-/** Refuses an option whose value is empty or is another option: the value was forgotten. */
-function checkOptions(command: Command): void {
-  const own = [...command.options, ...(command.parent?.options ?? [])];
-  for (const option of own) {
-    const value: unknown = command.optsWithGlobals()[option.attributeName()];
-    if (value === "") throw new Failure("usage", `${option.long} needs a value, but it is empty`, { hint: `Usage: ${option.flags}` });
-    if (own.some(({ long }) => long === value)) {
-      throw new Failure("usage", `${option.long} needs a value, but is followed by ${value}`, { hint: `Usage: ${option.flags}` });
-    }
-  }
-}
-
 const columnsOf = ({ columns, env }: CliHooks): number =>
   columns ?? (process.stdout.columns || Number(env.COLUMNS) || Number.POSITIVE_INFINITY);
 
 function createShell(hooks: CliHooks, program: Command, leave: (code: number) => void): Shell {
   const globals = () => program.opts<Shell["globals"] & { json?: boolean }>();
+  let usesServer = false;
+  program.hook("postAction", () => {
+    if (!usesServer) for (const warning of unusedOptionWarnings(program)) hooks.err(warning);
+  });
   const print = (lines: readonly Line[]) => {
     if (!shell.json) for (const line of layOut(lines, pageOf(columnsOf(hooks), shell.clock.now()))) hooks.out(line);
   };
@@ -139,9 +132,10 @@ function createShell(hooks: CliHooks, program: Command, leave: (code: number) =>
       return globals().json === true;
     },
     get client() {
-      return createClient({ ...targetOf(hooks.env, globals()), ...(hooks.fetch && { fetch: hooks.fetch }) });
+      return createClient({ ...targetOf(hooks.env, shell.globals), ...(hooks.fetch && { fetch: hooks.fetch }) });
     },
     get globals() {
+      usesServer = true;
       return globals();
     },
     say: (...lines) => print(lines),
@@ -178,16 +172,6 @@ function fail(hooks: CliHooks, error: unknown, json: boolean): number {
 }
 
 function describe(error: unknown): { code: string; message: string; hint?: string | undefined; exit: number } {
-  if (error instanceof CommanderError) {
-    const message = error.code === "commander.help" ? "no command was given" : error.message.replace(/^error: /, "");
-    const about = "about" in error ? `${error.about} ` : "";
-    return {
-      code: "LO_CLI_USAGE",
-      message: about ? message : withSuggestion(message),
-      hint: `See: lightsout ${about}--help`,
-      exit: exitCodes.usage.code,
-    };
-  }
   if (error instanceof LightsoutError) {
     const exit = exitCodes[error instanceof Failure ? error.exit : "failed"].code;
     return { code: error.code, message: error.message, hint: error.hint, exit };

@@ -1,5 +1,6 @@
-import type { Command } from "commander";
-import { exitCodes } from "./failure.ts";
+import type { Command, CommanderError } from "commander";
+import { exitCodes, Failure } from "./failure.ts";
+import { optionsOf } from "./global-options.ts";
 
 /** The commands in `--help`. With them it fills a screen of 80 by 24, so a new one must replace another. */
 const everyday: Readonly<Record<string, string>> = {
@@ -88,12 +89,44 @@ const meant: Readonly<Record<string, string>> = {
   reboot: "power cycle",
   restart: "power cycle",
   shutdown: "power off",
+  "power-cycle": "power cycle",
+  "power-off": "power off",
+  "power-on": "power on",
+  poweroff: "power off",
+  cycle: "power cycle",
+  drain: "power off or sleep --drain, which drain a machine first, or kubectl drain",
+  cordon: "hold, or kubectl cordon",
+  uncordon: "release, or kubectl uncordon",
   update: "upgrade",
   holds: "machines",
 };
 
-/** The message of a usage error, with the commands that are meant if a known word was given for one. */
-export function withSuggestion(message: string): string {
-  const [said, word = ""] = /^unknown command '([^']*)'/.exec(message) ?? [];
-  return Object.hasOwn(meant, word) ? `${said}\n(Did you mean ${meant[word]}?)` : message;
+/** The options of other programs, each with ours for the same purpose. */
+const meantOptions: readonly (readonly [RegExp, string])[] = [
+  [/^--dry-?run\b/, "--plan"],
+  [/^(-o|--output\b|--format\b)/, "--json"],
+  [/^(-w|-f|--watch|--follow)$/, "--wait"],
+  [/^-y$/, "--yes"],
+  [/^--version=/, "--to"],
+];
+
+const pathOf = (command: Command): string => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name());
+
+function suggestionFor(command: Command, kind: string, word: string): string | undefined {
+  if (kind === "option") {
+    const [, flag] = meantOptions.find(([pattern]) => pattern.test(word)) ?? [];
+    return optionsOf(command).some(({ long }) => long === flag) ? flag : undefined;
+  }
+  if (!command.parent) return Object.hasOwn(meant, word) ? meant[word] : undefined;
+  return helpOf(command)
+    .map(({ usage }) => usage)
+    .join(" or ");
+}
+
+/** Adds what the user has probably meant to an error of Commander, which has the unknown word only in its message. */
+export function usageFailure(command: Command, error: CommanderError): Failure {
+  const message = error.code === "commander.help" ? "no command was given" : error.message.replace(/^error: /, "");
+  const [said, kind, word = ""] = /^unknown (command|option) '([^']*)'/.exec(message) ?? [];
+  const suggestion = kind && suggestionFor(command, kind, word);
+  return new Failure("usage", suggestion ? `${said}\n(Did you mean ${suggestion}?)` : message, { hint: `See: ${pathOf(command)} --help` });
 }

@@ -35,6 +35,7 @@ export function upgradeCommand(program: Command, shell: Shell): void {
   addSendOptions(command).action(
     shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, rollout, ...rest }: Options) => {
       const [machine] = names;
+      if (to === undefined) refuseVersionAsName(names);
       if ([machine, rest.rack, pool, all].filter((one) => one !== undefined).length !== 1) {
         throw new Failure("usage", "Specify what to upgrade", {
           hint: "Use exactly one of: machine names, --rack <rack>, --pool <pool> or --all",
@@ -65,4 +66,9 @@ export function upgradeCommand(program: Command, shell: Shell): void {
       );
     }),
   );
+}
+
+function refuseVersionAsName(names: readonly string[]): void {
+  const version = names.find((name) => /^v?\d+\.\d+(\.\d+(-.+)?)?$/.test(name));
+  if (version) throw new Failure("usage", `${version} is a version, not a machine`, { hint: `Use --to ${shellWord(version)}` });
 }

@@ -153,6 +153,7 @@ describe("several sites", () => {
     await run("questions");
     expect([seen, other.seen]).toEqual([["viewer-name", "viewer-name", "viewer-name"], ["admin-name"]]);
     expect((await run("--site", "three", "machines")).err).toContain("You are logged in to: one, two");
+    expect((await run("logout", "--site", "two")).out).toBe("Logged out of two");
   });
 
   it("are not read from a file that other users can open", async () => {
@@ -189,4 +190,10 @@ describe("without a login", () => {
     const { port } = plain.address() as { port: number };
     expect(await run("login", `https://127.0.0.1:${port}`)).toMatchObject({ exit: 3, err: expect.stringContaining("does not speak TLS") });
   });
+});
+
+it("sites does not call a login without TLS trusted", async () => {
+  const { run } = await start();
+  await run("login", (await createRig()).served.url);
+  expect((await run("sites")).out).toMatch(/http:\S+ +none \(not encrypted\)/);
 });
