@@ -69,7 +69,9 @@ function resultOf(entry: Titled<Entry>, all: boolean | undefined): unknown {
   const { rawResult, result, step } = entry;
   if (step.endsWith("cordon") && cordons.has(result)) return cordons.get(result);
   if (all || !rawResult) return result;
-  return isObject(result) ? (Reflect.get(result, "why") ?? Reflect.get(result, "reason")) : undefined;
+  if (!isObject(result)) return undefined;
+  // A child run that has ended without a reason has its status as the reason.
+  return result.why ?? (result.reason === "ok" ? result.result : result.reason);
 }
 
 interface JournalOptions {

@@ -1,6 +1,7 @@
 import type { RolloutTable, RunStory } from "#adapters/operator/port.ts";
 import type { Entry, RunSummary } from "#events";
 import { summaryWithJournal, waitsFor } from "#plain";
+import { showChildRequests } from "./child-requests.ts";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
@@ -44,21 +45,29 @@ async function begun(shell: Shell, run: string): Promise<Run> {
   }
 }
 
+interface WatchOptions {
+  readonly untilPerson: boolean;
+  readonly all?: boolean | undefined;
+  readonly answered?: Entry["id"] | undefined;
+}
+
 /**
  * Shows a run's progress until it has finished, or with `untilPerson` until it waits for a person. After a broken connection it continues
  * where it stopped. The exit code is `failed` for a run that ended in any other way than `ok`. The question `answered` is not
- * shown again.
+ * shown again. The request of a child run is shown, but does not end the wait: scripts rely on getting the result of the whole run.
  */
-export async function watch(
-  shell: Shell,
-  run: string,
-  options: { untilPerson: boolean; all?: boolean | undefined; answered?: Entry["id"] | undefined },
-): Promise<{ exit: Exit } & Run> {
+export async function watch(shell: Shell, run: string, options: WatchOptions): Promise<{ exit: Exit } & Run> {
+  const first = await begun(shell, run);
+  const rollout = options.all ? undefined : await findRollout(shell, first.summary);
+  const ended = new AbortController();
+  const following = rollout ? watchRollout(shell, rollout, options.untilPerson) : watchJournal(shell, run, first, options);
+  const [result] = await Promise.all([following.finally(() => ended.abort()), showChildRequests(shell, run, ended.signal)]);
+  return result;
+}
+
+async function watchJournal(shell: Shell, run: string, { cause }: Run, options: WatchOptions): Promise<{ exit: Exit } & Run> {
   let last = "";
   let breaks = 0;
-  const { cause, summary } = await begun(shell, run);
-  const rollout = options.all ? undefined : await findRollout(shell, summary);
-  if (rollout) return await watchRollout(shell, rollout, options.untilPerson);
   const printer = createJournalPrinter((...lines) => shell.say(...lines), shell.clock.now(), { cause, all: options.all, slowMs });
   for (;;) {
     for await (const sent of shell.client.events(`/v1/runs/${segment(run)}/events`, last)) {

@@ -1,3 +1,5 @@
+import { isObject } from "../util/json.ts";
+import { isRequest, requestSuffix } from "./child-request.ts";
 import type { Entry, Fact } from "./journal.ts";
 
 /** How a step is shown. Journals store only the step's name, so a title can change with any release. */
@@ -42,7 +44,16 @@ export const stepTitle = (spec: HasTitles, step: string): string => spec?.titles
 export function withTitle<Item extends Fact>(spec: HasTitles, entry: Item, journal?: readonly Entry[]): Titled<Item> {
   const title = "step" in entry ? spec?.titles?.(entry.step, journal) : undefined;
   const undone = undoneIn(entry, journal);
-  return title || undone ? { ...entry, ...title, ...(undone && { undone }) } : entry;
+  const ofChild = title?.rawResult ? undefined : childTitle(entry, journal);
+  return title || undone || ofChild ? { ...entry, ...ofChild, ...title, ...(undone && { undone }) } : entry;
+}
+
+/** `step.invoke` and its shorthands record the start and the end of a child run as internal data. */
+function childTitle(entry: Fact, journal: readonly Entry[] = []): Partial<StepTitle> | undefined {
+  if (isRequest(entry)) return { title: `Start ${entry.result.function}`, bookkeeping: true, rawResult: true };
+  if (entry.is !== "done" || !isObject(entry.result) || !("status" in entry.result)) return undefined;
+  const request = entry.step + requestSuffix;
+  return journal.some((one) => one.is === "done" && one.step === request) ? { rawResult: true } : undefined;
 }
 
 /** The reason of a wait may be the step's name, or start with it. Replaces that name with the title. */

@@ -161,6 +161,8 @@ async function list({ operator, query: want }: RouteRequest<z.output<typeof filt
     let known = false;
     for await (const run of operator.runs(machine)) {
       known = true;
+      // The open runs come first, so a list of these need not read months of finished runs.
+      if (run.status === "finished" && want.status !== undefined && want.status !== "finished") break;
       if (!isNamed(run)) continue;
       if (want.status !== undefined && run.status !== want.status) continue;
       if (want.function !== undefined && run.function !== want.function) continue;
