@@ -11,6 +11,8 @@ export interface Chat {
   readonly people: readonly string[];
   /** The service pages whoever is on call, and goes on to the next person by itself. It gets no digest and no buttons with a nonce. */
   readonly pages?: true;
+  /** The service has no silent messages. */
+  readonly alwaysSounds?: true;
   /** The service forgets an open message unless `edit` repeats it within this time. */
   readonly repeatMs?: number;
   /** Sends a new message, and returns a reference for `edit`. The reference is stored, so it has no secret. */
@@ -97,10 +99,11 @@ export const commands = {
   attest: { takes: "<machine> off [reason]", does: "Confirm that it is unplugged" },
   capacity: { takes: "[pool]", does: "Show GPU use and sleeping machines" },
   scale: { takes: "<pool> <+1 or total> [2h]", does: "Request awake machines" },
+  power: { takes: "<on|off|cycle> <machine> [now]", does: "Switch a machine's power" },
 } as const;
 
 /** Menus are limited, so these come last. Otherwise they could displace a command that a site already uses. */
-const lastInMenus: readonly string[] = ["recover", "attest", "capacity", "scale"];
+const lastInMenus: readonly string[] = ["recover", "attest", "capacity", "scale", "power"];
 
 /** Built-in commands that are newer than sites' own commands. A site's command with such a name replaces the built-in one. */
 export const replaceableCommands: readonly string[] = ["cold-start", ...lastInMenus];

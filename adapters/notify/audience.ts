@@ -22,20 +22,32 @@ export interface Audience {
   isUnreachable(recipient: Recipient): boolean;
 }
 
-/** Whether a function's message is meant for this recipient. */
-export const isAddressed = ({ notice, severity }: Notification, { chat, person }: Recipient): boolean =>
-  notice?.to.includes(person) === true && (notice.chat ?? chat.kind) === chat.kind && (!chat.pages || severity === "urgent");
+/** A service that only sends, such as a webhook, may open a ticket for each message. It gets recoveries only if it gets other news. */
+export const getsRecoveries = ({ chat, person }: Recipient, { news, recoveries }: NotifyPolicy): boolean =>
+  !chat.pages && (chat.listen ? recoveries : news).includes(person);
+
+/** Whether a notice is meant for this recipient. */
+export function isAddressed({ notice, severity }: Notification, recipient: Recipient, policy: NotifyPolicy): boolean {
+  const { chat, person } = recipient;
+  if (!notice?.to.includes(person)) return false;
+  if (notice.isRecovery) return getsRecoveries(recipient, policy);
+  return (notice.chat ?? chat.kind) === chat.kind && (!chat.pages || severity === "urgent");
+}
+
+function noticeDueAs(matter: Notification, to: Recipient, policy: NotifyPolicy, now: number): Notification["severity"] | undefined {
+  const { notice, sent, severity, state } = matter;
+  if (state === "working" || !isAddressed(matter, to, policy) || to.name in sent) return undefined;
+  if (severity === "urgent" || policy.quietUntil(now) === undefined) return severity;
+  return notice?.isRecovery && to.chat.alwaysSounds ? undefined : "news";
+}
 
 /** With which severity the recipient must have been told of the matter's alarm by now; `undefined` if not yet, or not at all. */
 export function dueAs(matter: Notification, recipient: Recipient, audience: Audience, now: number): Notification["severity"] | undefined {
   const { alarm, asked, severity, state } = matter;
   const { chat, person } = recipient;
   const { policy } = audience;
+  if (matter.notice) return noticeDueAs(matter, recipient, policy, now);
   if (state !== "open" || alarm.count === 0) return undefined;
-  if (matter.notice) {
-    if (!isAddressed(matter, recipient) || recipient.name in matter.sent) return undefined;
-    return severity === "normal" && policy.quietUntil(now) !== undefined ? "news" : severity;
-  }
   if (severity === "news") return policy.news.includes(person) && !chat.pages ? "news" : undefined;
   if (severity === "urgent" && !alarm.answered && urgentRecipients(matter, audience, now).includes(person)) return "urgent";
   if (alarm.isAwaited && recipient.name in matter.sent && !chat.pages) return "normal";

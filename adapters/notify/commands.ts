@@ -20,7 +20,7 @@ import { formatIsoTimes } from "#plain";
 import { builtinCommands, commands, menuItems } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
-import { attest, recover } from "./recovery-commands.ts";
+import { attest, power, recover } from "./recovery-commands.ts";
 import { repeatedText, replyToOrder } from "./replies.ts";
 import { capacity, scale, whyPod } from "./scaling-commands.ts";
 import { stateOf, statesOf } from "./wording.ts";
@@ -156,6 +156,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
   attest,
   capacity,
   scale,
+  power,
 };
 
 /** Requests a cold start. Its approval request follows as a message. */

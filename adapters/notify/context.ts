@@ -4,7 +4,7 @@ import type { OperatorApi, PlannedRun, Role } from "../operator/port.ts";
 
 /** What the notifier works with. */
 export interface NotifierContext {
-  readonly runtime: Pick<RuntimeContext, "clock" | "localProblems" | "log" | "picture" | "site" | "store" | "worker">;
+  readonly runtime: Pick<RuntimeContext, "clock" | "localProblems" | "log" | "picture" | "site" | "specs" | "store" | "worker">;
   readonly operator: OperatorApi;
   readonly chats: readonly Chat[];
   readonly policy: NotifyPolicy;
@@ -24,6 +24,8 @@ export interface NotifyPolicy {
   readonly urgent: readonly string[];
   readonly normal: readonly string[];
   readonly news: readonly string[];
+  /** Who gets the silent message about a recovery that has needed nobody. */
+  readonly recoveries: readonly string[];
   readonly escalateMs: number;
   /** Where people open the dashboard. */
   readonly url: string | undefined;

@@ -21,7 +21,7 @@ export async function updateNotice(matter: Notification, context: NotifierContex
       await change(id, (stored) => ({ ...stored, ...contentOf(`${matter.text}: ${reply}`), state: "open", stateSince: now }));
     return;
   }
-  const recipients = recipientsOf(context.chats).filter((to) => isAddressed(matter, to));
+  const recipients = recipientsOf(context.chats).filter((to) => isAddressed(matter, to, context.policy));
   const isDelivered = recipients.every(({ name }) => name in sent);
   if (isWithin(isDelivered ? noticeWindowMs : retryMs, stateSince, now)) return;
   if (!isDelivered) log.note("warn", `a message of ${notice.from} could not be delivered for a day, and is dropped`);

@@ -34,13 +34,15 @@ export interface Notification {
   readonly offers: readonly Offer[];
   /** By `Recipient.name`. */
   readonly sent: Readonly<Record<string, Sent>>;
-  /** Only in a function's message, which belongs to no attention entry. */
+  /** Only in a function's message and in the report of a recovery, which belong to no attention entry. */
   readonly notice?: {
     readonly from: string;
     readonly to: readonly string[];
     /** For the reply to a command: the service that the command came from, and the run whose end the reply waits for. */
     readonly chat?: string;
     readonly run?: string;
+    /** It is a draft while it is `working`, and is sent when it is `over`. */
+    readonly isRecovery?: true;
   };
   /** Only in the digest: what sleep had saved in total when it was written. */
   readonly savedKWh?: number | undefined;

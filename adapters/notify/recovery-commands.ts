@@ -1,5 +1,17 @@
-// The chat commands for a machine that is down.
-import { cut, hourMs, humanDuration, minuteMs, offAttested, readDuration, recoveryRequested, withinOr } from "#events";
+// The chat commands that recover a machine or switch its power.
+import {
+  cut,
+  hourMs,
+  humanDuration,
+  minuteMs,
+  offAttested,
+  powerCycle,
+  powerOffRequested,
+  powerOnRequested,
+  readDuration,
+  recoveryRequested,
+  withinOr,
+} from "#events";
 import type { PlannedRun } from "../operator/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { repeatedText, replyToOrder } from "./replies.ts";
@@ -21,40 +33,76 @@ function recentPlans(context: NotifierContext): Map<string, number> {
   return recent;
 }
 
-/** `recover <machine>` shows the plan. `recover <machine> now` starts the recovery, but only for a caller who has just seen that plan. */
-export async function recover(
+/** A command that shows its plan first. */
+interface PlannedCommand {
+  /** The words before the machine's name. */
+  readonly words: string;
+  readonly event: { readonly type: string };
+  readonly noun: string;
+  /** Follows the heading of the plan. */
+  readonly caveat?: string;
+  /** Replaces a plan that takes too long. */
+  readonly outline: string;
+}
+
+const recovery: PlannedCommand = {
+  words: "recover",
+  event: recoveryRequested,
+  noun: "recovery",
+  caveat: ", without a graceful shutdown",
+  outline: "forces the machine off, releases its pods and volumes, and powers it on",
+};
+
+const powerCommands: readonly PlannedCommand[] = [
+  { words: "power on", event: powerOnRequested, noun: "power-on", outline: "powers the machine on" },
+  { words: "power off", event: powerOffRequested, noun: "power-off", outline: "drains the machine and shuts it down" },
+  { words: "power cycle", event: powerCycle, noun: "power cycle", outline: "drains the machine, shuts it down, and powers it on" },
+];
+
+type Reply = Promise<string[] | undefined>;
+
+/** `recover <machine> [now]`. Without a machine, lists those that are down. */
+export const recover = (words: readonly string[], send: Send, context: NotifierContext, caller: Caller): Reply =>
+  words.length === 0 ? listLost(context) : planOrStart(recovery, words, send, context, caller);
+
+/** `power <on|off|cycle> <machine> [now]`. */
+export async function power([action = "", ...rest]: readonly string[], send: Send, context: NotifierContext, caller: Caller): Reply {
+  const command = powerCommands.find(({ words }) => words === `power ${action.toLowerCase()}`);
+  return command && planOrStart(command, rest, send, context, caller);
+}
+
+/** Shows the plan. With `now`, starts the run instead, but only for a caller who has just seen that plan. */
+async function planOrStart(
+  command: PlannedCommand,
   [machine, ...rest]: readonly string[],
   send: Send,
   context: NotifierContext,
   caller: Caller,
-): Promise<string[] | undefined> {
-  if (machine === undefined) return listLost(context);
+): Reply {
+  const { caveat = "", event, noun, words } = command;
   const isConfirmed = rest.join(" ").toLowerCase() === "now";
-  if (rest.length > 0 && !isConfirmed) return undefined;
+  if (machine === undefined || (rest.length > 0 && !isConfirmed)) return undefined;
   const data = { machine, reason: "from chat" };
-  const key = `${caller.name} ${machine}`;
-  if (isConfirmed && recentPlans(context).delete(key))
-    return replyToOrder(`recovery of ${machine}`, await send(recoveryRequested, data), context);
+  const key = `${caller.name} ${words} ${machine}`;
+  if (isConfirmed && recentPlans(context).delete(key)) return replyToOrder(`${noun} of ${machine}`, await send(event, data), context);
 
   const { clock } = context.runtime;
-  const plans = await withinOr(clock, planWithinMs, caller.plan(recoveryRequested, data), undefined);
-  if (plans?.every(changesNothing)) return [`A recovery of ${machine} would do nothing. For its state, send: why ${machine}`];
+  const plans = await withinOr(clock, planWithinMs, caller.plan(event, data), undefined);
+  // A power command also sets the desired power state, so it has an effect even without an action.
+  if (command === recovery && plans?.every(changesNothing))
+    return [`A recovery of ${machine} would do nothing. For its state, send: why ${machine}`];
   recentPlans(context).set(key, clock.mono());
-  const lines = plans ? planLines(plans) : [slowPlanText];
+  const lines = plans ? planLines(plans) : [slowPlanText(command)];
   // The plan is shortened here, so that the limit of a reply never removes the last line.
   const shortened = cut(lines.join("\n"), 900).split("\n");
-  return [
-    `Plan for the recovery of ${machine}, without a graceful shutdown:`,
-    ...shortened,
-    `Nothing was done yet. To start, send: recover ${machine} now`,
-  ];
+  return [`Plan for the ${noun} of ${machine}${caveat}:`, ...shortened, `Nothing was done yet. To start, send: ${words} ${machine} now`];
 }
 
 const changesNothing = ({ steps, stops }: PlannedRun): boolean => stops === undefined && steps.every(({ verdicts }) => !verdicts);
 
-const slowPlanText =
+const slowPlanText = ({ noun, outline }: PlannedCommand): string =>
   `The machine and the guards could not be checked within ${humanDuration(planWithinMs)}. ` +
-  "A recovery checks them first. It then forces the machine off, releases its pods and volumes, and powers it on.";
+  `A ${noun} checks them first. It then ${outline}.`;
 
 /** What stands in the way, and then the steps that change something. */
 function planLines(plans: readonly PlannedRun[]): string[] {

@@ -6,6 +6,7 @@ import { updateNotice } from "./notice-update.ts";
 import { isWithin, type Matters, type Notification } from "./notification.ts";
 import { createObstacleLines } from "./obstacles.ts";
 import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
+import { createRecoveryNotices } from "./recoveries.ts";
 import { withItems, withoutItems, withResponses } from "./transitions.ts";
 
 /** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
@@ -19,6 +20,7 @@ const keptMs = dayMs;
 export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Notification[]> {
   const { clock, picture } = context.runtime;
   const obstacleLines = createObstacleLines(context);
+  const updateRecoveries = createRecoveryNotices(context);
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
   /** How long that has lasted. The first call starts the count. */
@@ -70,8 +72,9 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
           : await follow(matter, runsOf(matter, runs.values()), now);
       await change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
-    for (const { id } of all.filter((matter) => isDone(matter, now))) await change(id, () => null);
+    for (const { id } of problems.filter((matter) => isDone(matter, now))) await change(id, () => null);
     for (const matter of all) await updateNotice(matter, context, change);
+    await updateRecoveries([...current.values()], [...runs.values()], change);
     await writeDigest(context, current.get(digestId), change);
     return [...current.values()];
   };

@@ -37,7 +37,7 @@ const names = z.array(text("a name from people")).optional();
 export const notify = section({
   urgent: names.describe("People to notify immediately, in order, until someone responds; default: the normal list, or else all people."),
   normal: names.describe("People to notify about problems that can wait until quiet hours end; default: the first person in urgent."),
-  news: names.describe("People who receive a daily digest; default nobody."),
+  news: names.describe("People who receive a daily digest and reports of recoveries; by default, only the reports go to the normal list."),
   escalateAfter: duration("24h")
     .prefault("15m")
     .describe("How long to wait for a response to an urgent notification before notifying the next person."),

@@ -50,9 +50,11 @@ export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: C
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
   const dated = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, dateStyle: "medium", timeStyle: "short" });
   const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
+  const lists = notifyLists(people, notify);
   return {
     roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
-    ...notifyLists(people, notify),
+    ...lists,
+    recoveries: notify.news ?? lists.normal,
     escalateMs: milliseconds(notify.escalateAfter),
     url: http.url,
     quietUntil: (now) => quietUntil(now - (now % 60_000)),

@@ -23,6 +23,7 @@ export function createSlack({ account, addresses, clock, site }: ChatOptions<str
   let tokensChecked: Promise<void> | undefined;
   return {
     kind: "slack",
+    alwaysSounds: true,
     people: [...addresses.keys()],
     async check(person, signal) {
       tokensChecked ??= checkTokens(api, signal);

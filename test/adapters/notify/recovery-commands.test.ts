@@ -94,3 +94,22 @@ test("the newer built-in commands displace no command from a full menu", () => {
   const own = Array.from({ length: 15 }, (_, index) => ({ name: `own-${index}`, takes: "", does: "Ours" }));
   expect(menuItems(own, 25).slice(-15)).toEqual(own);
 });
+
+test("power starts only for an operator who has just seen the plan of the same action", async () => {
+  const { pass, phones, world } = await startPeople();
+  const machine = world.machine("worker-1");
+  expect(await phones.write("vic", "power cycle worker-1")).toContain("needs the role operator");
+  for (const words of ["", "cycle", "reset worker-1", "cycle worker-1 worker-2", "off worker-1 --hard"])
+    expect(await phones.write("kim", `power ${words}`)).toContain("Nothing was done. Usage: power");
+  expect(await phones.write("kim", "power cycle worker-1")).toMatch(/Power off.*Power on.*send: power cycle worker-1 now$/s);
+  expect(await phones.write("kim", "power off worker-1 now")).toContain("Nothing was done yet");
+  expect(await phones.write("kim", "power cycle worker-1 now")).toMatch(/^power cycle of worker-1/);
+  await pass(6);
+  expect([machine.did.off, machine.did.on, machine.isReady()]).toEqual([1, 1, true]);
+  await phones.write("kim", "power off worker-1 now");
+  await pass(3);
+  expect(machine.power()).toBe("off");
+  for (const text of ["power on worker-1", "power on worker-1 now"]) await phones.write("kim", text);
+  await pass(1);
+  expect(machine.power()).toBe("on");
+});
