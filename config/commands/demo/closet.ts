@@ -4,7 +4,7 @@ import { type Lab, labSpeed } from "./lab.ts";
 import { approve, followAndApprove, followed, person } from "./ordered.ts";
 import { hasBooted, until } from "./scale.ts";
 
-/** A rack with every power method, which most stories use. */
+/** A rack with every power method. */
 export const closet: readonly RackMachine[] = [
   { name: "cp-01", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },
   { name: "cp-02", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },
@@ -17,6 +17,9 @@ export const closet: readonly RackMachine[] = [
   { name: "pi-01", bmc: "none", model: "Raspberry Pi 4", bootMs: 30_000, watts: 6, mains: ["shelly"] },
   { name: "vm-01", bmc: "proxmox", model: "Standard PC (Q35)", bootMs: 15_000 },
 ];
+
+/** The rack of most stories. Wake-on-LAN cannot recover a hung machine, so a site with such a machine is never fully protected. */
+export const protectedRack: readonly RackMachine[] = closet.filter(({ bmc }) => bmc !== "wol");
 
 /** Options of `startLab` for the story: short waits, and more recoveries in a day than a fleet is usually allowed. */
 export const closetRack = {

@@ -1,12 +1,12 @@
 // The default demo's GPU pool scales. Its third machine has no work, so it sleeps after the recovery and the user can wake it.
 import type { RackMachine } from "#test/lab/rack.ts";
-import { closet } from "./closet.ts";
+import { protectedRack } from "./closet.ts";
 import { type Lab, labSpeed } from "./lab.ts";
 
 const spare: RackMachine = { name: "gpu-03", bmc: "dell", model: "PowerEdge R740", gpus: 2, bootMs: 45_000 };
 
 /** Options of `startLab` for the default demo. */
-export const defaultRack = { machines: [...closet, spare], more: { pools: { gpu: { scale: { min: 0 } } } } };
+export const defaultRack = { machines: [...protectedRack, spare], more: { pools: { gpu: { scale: { min: 0 } } } } };
 
 /** The data of the `scale-up-requested` that the demo suggests. */
 export const scaleUpData = { pool: "gpu", add: 1 };
