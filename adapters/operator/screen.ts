@@ -125,6 +125,8 @@ export interface RunLine {
   readonly nextWake?: number | undefined;
   /** A guard or another run holds it back. */
   readonly isBlocked?: true | undefined;
+  /** It has ended without anything to do, and says nothing about a failure. */
+  readonly isNeedless?: true | undefined;
   /** How far an open rollout is. */
   readonly progress?: string | undefined;
   /** The order that reverses it, while the machine is as the run left it. */

@@ -232,7 +232,10 @@ export function upcast(definition: EventDefinition, event: CloudEvent<unknown>):
 
 /** Creates the `LO_EVENT_UNKNOWN` error, which suggests the most similar of the `known` types. */
 export function unknownEvent(type: string, known: Iterable<string>): LightsoutError {
-  const similar = nearest(type, known);
+  const types = [...known];
+  // Most requests end in `-requested`, so people guess that name for the others too.
+  const stem = type.replace(/-requested$/, "");
+  const similar = types.includes(stem) ? [stem] : nearest(type, types);
   return new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${type}"`, {
     hint: similar.length > 0 ? `Did you mean ${similar.join(" or ")}?` : "See docs/reference/events.md for the built-in event types",
   });

@@ -9,9 +9,18 @@ export const runParked = defineEvent("run-parked", {
   key: (data) => data.run,
 });
 
-/** A run ended. With `idle`, its function was not called or ignored the event, and this event starts no function. */
+/**
+ * A run ended. The `code` is `needless` if there was nothing to do, and `result` says what the run did or found. With `idle`, its function
+ * was not called or ignored the event, and this event starts no function.
+ */
 export const runFinished = defineEvent("run-finished", {
-  schema: about.extend({ status: z.string(), reason: z.string().optional(), idle: z.literal(true).optional() }),
+  schema: about.extend({
+    status: z.string(),
+    reason: z.string().optional(),
+    code: z.string().optional(),
+    result: z.string().optional(),
+    idle: z.literal(true).optional(),
+  }),
   key: (data) => data.machine ?? data.run,
 });
 

@@ -12,6 +12,7 @@ import {
 } from "#events";
 import { sawReady } from "../shared/rules/journals.ts";
 import type { OutageRecord } from "../shared/rules/outage.ts";
+import { downSince } from "./silence.ts";
 
 const iso = (at: number): string => new Date(at).toISOString();
 
@@ -25,7 +26,7 @@ export function recoverySummary(journal: readonly Entry[], incident: Incident | 
   const on = lastAct(journal, switchesOn);
   const ready = journal.findLast(sawReady);
   if (!on || !ready) return undefined;
-  const since = incident.silentSince ?? incident.openedAt;
+  const since = downSince(incident);
   return [
     `${started.key} stopped responding at ${iso(since)}.`,
     `${off ? "Power-cycled" : "Powered on"} at ${iso((off ?? on).at)}, Ready at ${iso(ready.at)}.`,

@@ -1,4 +1,5 @@
 import type { Silence, Why } from "#adapters/operator/port.ts";
+import type { Incident } from "#events";
 import { humanDuration, mayBeBooting, milliseconds, startTexts } from "#events";
 import { readGrace } from "../recovery/controllers/grace.ts";
 import { whyApiIsUnstable } from "../recovery/controllers/unstable-api.ts";
@@ -19,7 +20,7 @@ export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSo
     const life = entry.life?.loss === incident.id && !entry.life.aliveSince ? entry.life : undefined;
     const bootsUntil = mayBeBooting(life, await graceMsOf(machine.name, ports), ports.history.moment());
     const until = isInFirstWait && run?.nextWake ? Math.max(Date.parse(run.nextWake), bootsUntil ?? 0) : bootsUntil;
-    return until === undefined ? undefined : between(life?.streaks?.activity?.at ?? incident.silentSince ?? incident.openedAt, until);
+    return until === undefined ? undefined : between(life?.streaks?.activity?.at ?? downSince(incident), until);
   }
   if (incident || run || node?.ready !== "unknown" || entry.want === "off" || entry.quarantine) return undefined;
   const grace = await readGrace(runtime.store);
@@ -45,3 +46,6 @@ export function silenceText(
   const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
   return `${waits}. ${then}${trustInForce === "observe" || started ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }
+
+/** When an outage began for an operator: at the machine's last sign of life. Its incident opens only when the lease has expired. */
+export const downSince = ({ openedAt, silentSince = openedAt }: Incident): number => silentSince;

@@ -1,4 +1,5 @@
 // The sentence with which `why` begins.
+
 import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type MachineStatus, nextText, type Why, type Words, wordFor } from "#adapters/operator/port.ts";
 import {
@@ -17,6 +18,7 @@ import {
 import type { MemberState } from "../shared/records/control-plane.ts";
 import { waitsInVain } from "./losses.ts";
 import { isFault } from "./readiness/classify.ts";
+import { downSince } from "./silence.ts";
 
 type WhyFacts = Omit<Why, "answer">;
 
@@ -100,7 +102,7 @@ export function lastNews(
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
   // A run that ended before the machine stopped responding says nothing about this incident.
   if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
-    return `It has not responded for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
+    return `It has not responded for ${humanDuration(Date.parse(now) - downSince(incident))}: ${incident.reason}`;
   const notable = lastNotable(runs);
   const news = recovery ?? resultOf(notable, machine);
   const waiting = downtimes?.find(({ ready }) => !ready);

@@ -61,6 +61,7 @@ export default defineRunbook(
     const { machine, drain, reason: why = "on request" } = event.data;
     if (await step.read("see whether it sleeps", () => isAsleep(machine, ports))) {
       await step.run("finish its sleep", (signal) => finishSleep(machine, ports, signal));
+      step.endsAs("needless");
       return "it is already asleep";
     }
     const began = await step.read("see that it may sleep", (signal) => requireMaySleep(event.data, step.self.marks, ports, signal));

@@ -51,6 +51,8 @@ describe.skipIf(!chromium)("the dashboard during a failure, on a phone", () => {
     expect(await page.getByText("v1.13.3").count()).toBe(1);
     await expectOnFirstScreen(card);
     await expectUsable(page);
+    const topOf = async (name: RegExp) => (await page.getByRole("heading", { name }).boundingBox()).y;
+    expect(await topOf(/^\d+ machines/)).toBeLessThan(await topOf(/^Recent activity/));
 
     scene.host("gpu-02").faults.hang = true;
     await sees(page, "gpu-01 and gpu-02 are down.");

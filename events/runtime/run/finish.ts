@@ -11,6 +11,7 @@ import { isRecovery } from "../../state/incidents.ts";
 import { endCut } from "../../state/ledger.ts";
 import { encodeToken } from "../../store/store.ts";
 import type { Json } from "../../util/json.ts";
+import { cut } from "../../util/text/sanitize.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import { consequenceOf } from "../provenance.ts";
 import { endRound } from "../worker/recovery-rounds.ts";
@@ -21,6 +22,9 @@ import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
 import { unregisterRun } from "./overlap.ts";
 import { noteAnswered } from "./repeats.ts";
+
+/** The size of an event is limited. The journal has the whole result. */
+const maxResultLength = 1000;
 
 /**
  * Does everything that follows a `finished` entry. Idempotent: any worker that finds a finished run may do all of it again. The order
@@ -58,6 +62,8 @@ export async function epilogue(
       ...(machine === undefined ? {} : { machine }),
       status,
       ...(reason === undefined ? {} : { reason }),
+      ...(finished.code && { code: finished.code }),
+      ...(typeof finished.result === "string" && { result: cut(finished.result, maxResultLength) }),
       ...(finished.idle && { idle: finished.idle }),
     },
     { id: stableId("finished", name.run), source: sourceOfRun(runtime.site, name.run), ...consequenceOf(runtime, entries) },

@@ -13,6 +13,8 @@ import {
   isBroken,
   listed,
   mapInSlices,
+  type RunSummary,
+  runText,
   withinOr,
 } from "#events";
 import { waitsForPerson } from "../../shared/fleet/fleet.ts";
@@ -60,9 +62,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const canWait = new Set(problems.flatMap(({ run, severity }) => (severity === "news" ? (run ?? []) : [])));
   const finding = [
     !surveyed && unread.reason,
-    // The attention list includes a machine that is down only after some minutes. Until then, a less severe problem must not hide that
-    // machine.
-    problem && (!unhealthy || problem.down || problem.severity === "urgent" ? problem.what : `${unhealthy}. ${problem.what}`),
+    problem && problemText(problem, unhealthy, runs ?? []),
     broken && `Lightsout cannot ${broken.task}`,
     runs?.some((one) => waitsForPerson(one) && !canWait.has(one.run)) && "A run is waiting for your decision",
     freeze && `${unhealthy ? `${unhealthy}. ` : ""}Everything is frozen: ${freeze.reason}`,
@@ -80,7 +80,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     site,
     now: new Date(clock.now()).toISOString(),
     ok: finding === undefined && !drift,
-    summary: headline.filter((text) => typeof text === "string").join(". ") || "Nothing needs attention",
+    summary: sentences(headline) || "Nothing needs attention",
     machines: outForRepair?.length ? { ...machines, outForRepair: outForRepair.length } : machines,
     ...(outForRepair && { outForRepair }),
     readiness,
@@ -95,6 +95,27 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   };
 }
 
+/** Joins sentences, of which some already have their full stop. */
+const sentences = (texts: readonly (string | false | undefined)[]): string =>
+  texts
+    .filter((text) => typeof text === "string")
+    .map((text, index, all) => (index === all.length - 1 || /[.?]$/.test(text) ? text : `${text}.`))
+    .join(" ");
+
+/**
+ * The problem in the headline. An approval request can fill a paragraph, so only its run is named. The attention list includes a machine
+ * that is down only after some minutes, and until then a less severe problem must not hide that machine.
+ */
+function problemText(
+  { down, kind, run, severity, what }: AttentionEntry,
+  unhealthy: string | undefined,
+  runs: readonly RunSummary[],
+): string {
+  const asking = kind === "question" ? runs.find((one) => one.run === run) : undefined;
+  if (asking) return sentences([unhealthy, `${runText(asking)} is waiting for approval (run ${asking.run.slice(0, 12)})`]);
+  return sentences([!down && severity !== "urgent" && unhealthy, what]);
+}
+
 const isDrift = ({ kind }: AttentionEntry): boolean => kind === "drift" || kind === "firmware-drift";
 
 /** Says how many serving machines are not protected, unless the problem in the headline is about just that. */
@@ -102,9 +123,8 @@ function unprotectedText(surveyed: readonly Surveyed[], problem: AttentionEntry 
   const unprotected = surveyed.filter(servesUnprotected);
   const [first] = unprotected;
   if (!first || (problem?.kind === "unprotected" && problem.machines.length >= unprotected.length)) return undefined;
-  const codes = listed([...new Set(unprotected.flatMap(({ readiness }) => readiness.code ?? []))]);
   const subject = unprotected.length === 1 ? `${first.facts.machine.name} is` : `${unprotected.length} serving machines are`;
-  return `${subject} not protected by automatic recovery (${codes})`;
+  return `${subject} not protected by automatic recovery`;
 }
 
 /** A value, or why it could not be read. */

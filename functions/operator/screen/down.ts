@@ -4,7 +4,7 @@ import { findStuckPods } from "../../recovery/rules/stuck-pods.ts";
 import type { MachineFacts } from "../../shared/fleet/status.ts";
 import { readAdvice } from "../advice.ts";
 import type { FleetSources } from "../fleet-view.ts";
-import { silenceOf } from "../silence.ts";
+import { downSince, silenceOf } from "../silence.ts";
 import { timeOf } from "./tiles.ts";
 
 /** Each card costs requests for its pods, and more cards would hide the problem that explains a mass failure. */
@@ -51,7 +51,7 @@ export function createDownCards(sources: FleetSources): ReadDownCards {
       const { incident, machine, node, run } = facts;
       return {
         machine: machine.name,
-        since: incident?.openedAt ?? timeOf(node?.readySince),
+        since: incident ? downSince(incident) : timeOf(node?.readySince),
         pods: await readPods(facts),
         problem: attention.find((entry) => isOutageOf(machine.name, entry))?.id,
         graceEndsAt: timeOf((await silenceOf(facts, sources))?.until),

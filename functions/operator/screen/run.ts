@@ -1,10 +1,12 @@
 import type { OperatorApi, RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
 import {
+  builtinTypeOf,
   counted,
   type Entry,
   endingText,
   humanDuration,
   isDecidedByPerson,
+  isRecovery,
   longStepMs,
   noAnswer,
   openObligations,
@@ -38,9 +40,9 @@ function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
     return { ...about, open: true, status, reason: guardWait(summary) ?? reason, nextWake: timeOf(nextWake), isBlocked };
   }
   const outcome = outcomeOfRun(summary) ?? { status: "failed" };
-  const detail = endingText(outcome);
-  const ended = outcome.status;
-  return { ...about, open: false, status: ended, reason: detail };
+  // A machine that came back by itself has still failed, and its recovery is the only entry about that.
+  const isNeedless = outcome.status === "ok" && (outcome.idle || outcome.code === "needless") && !isRecovery(builtinTypeOf(summary.event));
+  return { ...about, open: false, status: outcome.status, reason: endingText(outcome), ...(isNeedless && { isNeedless }) };
 }
 
 /** Looking up a run's cause takes one read of the store, and a rollout or a mass failure can start thousands of runs. */

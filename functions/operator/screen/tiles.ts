@@ -8,6 +8,7 @@ import { judgeFault } from "../../shared/rules/gpus/gpu-verdict.ts";
 import { takesItsPods } from "../../shared/rules/out-for-repair.ts";
 import type { TraitsById } from "../../shared/rules/traits.ts";
 import { drawOf } from "../capacity.ts";
+import { downSince } from "../silence.ts";
 
 /** Reads a time in ISO 8601, if there is one. */
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);
@@ -121,7 +122,12 @@ const words: Wording = {
     return { state: "held", says: facts.hold?.by === "local" ? "Held" : `Held by ${facts.hold?.by}`, why: facts.hold?.reason, trouble };
   },
   recovering: atWork,
-  lost: (facts) => ({ state: "lost", says: "Lost", why: heldBack(facts) ?? facts.incident?.reason, since: facts.incident?.openedAt }),
+  lost: (facts) => ({
+    state: "lost",
+    says: "Lost",
+    why: heldBack(facts) ?? facts.incident?.reason,
+    since: facts.incident && downSince(facts.incident),
+  }),
   working: atWork,
   ...conditions,
 };

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
-import { type RunSummary, runController } from "#events";
+import { createIncidents, type RunSummary, runController } from "#events";
 import { historyController, withSample } from "#functions/operator/screen/history.ts";
 import { createStories } from "#functions/operator/story.ts";
 import { screenOf } from "../scaling/operator.ts";
@@ -26,6 +26,20 @@ test("the screen announces a sleep, shows it with its undo, and remembers who wa
   await clock.sleep(8 * minutes);
   expect((await screen.machine(id)).runs.flatMap(({ undo }) => undo ?? [])).toEqual(["sleep"]);
   expect(await screen.findRuns(`${id} WAKE`)).toMatchObject([{ function: "wake" }]);
+
+  await worker.accept({ type: "wake-requested", data: { machine: id }, origin: "operator", source: "test", actor: "sam" });
+  await clock.sleep(minutes);
+  const own = (await screen.board()).runs.filter(({ key }) => key === id);
+  expect(own.slice(0, 2)).toMatchObject([{ says: `${id} was not woken`, isNeedless: true }, { undo: "sleep" }]);
+});
+
+test("the card and the tile of a lost machine count from its last sign of life", async () => {
+  const site = await startSite({ machines: alike(1), scale: { min: 1 } });
+  const [{ name }] = site.ports.inventory.machines();
+  const silentSince = site.clock.now() - 40_000;
+  await createIncidents(site.runtime.store).open(name, "silent", site.clock.now(), { silentSince });
+  const { down, machines } = await screenOf(site).board();
+  expect([down[0].since, machines[0].since]).toEqual([silentSince, silentSince]);
 });
 
 test("a graph keeps one day, and claims nothing about the time in which Lightsout did not run", () => {

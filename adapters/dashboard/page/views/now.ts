@@ -139,7 +139,9 @@ export function Now({ board }: { board: Board }): View {
   const more = `${needs.length === 0 ? nothing : `${count(needs.length, `${other}item needs`, `${other}items need`)} attention.`} ${otherViewers()}`;
   const working = runs.filter(({ id, open, status }) => open && !onCards.has(id) && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
-  const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
+  const done = runs
+    .filter((run) => !run.open && !run.isNeedless && !(run.status === "ok" && run.function === "scale-up"))
+    .slice(0, maxLines);
   const named = new Set([...due.flatMap((entry) => entry.machines), ...down.map(({ machine }) => machine)]);
   const faulty = machines
     .filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id))
@@ -147,7 +149,7 @@ export function Now({ board }: { board: Board }): View {
   // A problem's cause is given once, in its entry. The headline and the machine's past runs do not repeat it.
   const pastLine = (run: Board["runs"][number]): Line => ({ ...runLine(run), ...(named.has(run.key) && { below: undefined }) });
   return html`${leading ? sayQuestion(leading, more) : sayProblems(board, due) || sayState(board, more)}
-    <div class="cols">
+    <div class="cols overview">
       <div>
         ${downCards(board, leading?.card.run)}
         ${shown && html`<div class=${leading ? "" : "ask-below"}>${!leading && askText(shown.card)}${questionBox(shown)}</div>`}
@@ -157,7 +159,9 @@ export function Now({ board }: { board: Board }): View {
         ${firstLines("Version drift", unreportedDrift(board), driftLine, "#/machines?q=declared")}
         ${firstLines("In progress", working, runLine, "#/runs")}
         ${lines("Upcoming", next.map(nextLine))}
-        ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
+        <div class="history">
+          ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No recent changes.</p>`, allRuns)}
+        </div>
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
         ${lines("Not urgent", [...news.filter((entry) => !isInRepairList(entry)).map(attentionLine), ...(is === "check" || is === "look" || is === "differs" ? drillLines(machines) : [])])}
       </div>

@@ -138,7 +138,7 @@ test("upgrades of control planes and workers are never a fault", async () => {
 test("the headline names unprotected machines ahead of drift, and a choice does not fail the check", async () => {
   const site = await startSite(two);
   for (const name of two.names) await site.cli(`trust ${name} observe`);
-  const headline = "2 serving machines are not protected by automatic recovery (trust)";
+  const headline = "2 serving machines are not protected by automatic recovery";
   expect(await site.cli("status --check")).toEqual({ exit: 0, out: `OK: ${headline}` });
   const drift = {
     id: "firmware-drift/a",

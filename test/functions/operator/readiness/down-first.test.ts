@@ -43,7 +43,7 @@ test("a machine that comes back within its grace period is not said to have been
 
 test("a replacement of the recovery that leaves its machine down is urgent, and has recovered nothing", async () => {
   const ticket = own("node-lost", nodeLost, ({ step }) => step.endsAs(undefined, "a ticket was filed"));
-  const { box, json, pass, status } = await startSite({ names, own: [ticket] });
+  const { box, json, pass, phones, status } = await startSite({ names, own: [ticket], notifies: ["kim"] });
   box.hang();
   await pass(3);
   expect((await status()).problems[0]).toMatchObject({
@@ -52,4 +52,22 @@ test("a replacement of the recovery that leaves its machine down is urgent, and 
     what: expect.stringContaining("w-1 is not responding, and your function node-lost, which replaces the built-in recovery, has ended"),
   });
   expect((await json("why w-1")).runs[0].says).toBe("node-lost for w-1 has finished: a ticket was filed");
+  expect(JSON.stringify(phones.all)).not.toContain("Lightsout recovered");
+});
+
+test("the headline names an approval request without quoting it", async () => {
+  const { box, cli, pass } = await startSite({ names, ofSite: { trust: "ask" } });
+  box.hang();
+  await pass(8);
+  expect((await cli("status --check")).out).toMatch(
+    /^PROBLEM: Not healthy: w-1\. node-lost for w-1 is waiting for approval \(run \w+\)\. 3 serving machines are not protected by automatic recovery$/,
+  );
+});
+
+test("a subscriber sees that a false report of a loss has changed nothing", async () => {
+  const { cli, pass } = await startSite({ names });
+  await cli("emit node-lost machine=w-1");
+  await pass(3);
+  expect((await cli("events --type run-finished --json")).out).toMatch(/"code": ?"needless",\s*"result": ?"its Node is Ready/);
+  expect((await cli("emit power-cycle-requested machine=w-1")).out).toContain("Did you mean power-cycle?");
 });
