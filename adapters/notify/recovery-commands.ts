@@ -15,7 +15,7 @@ import {
 import type { PlannedRun } from "../operator/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { repeatedText, replyToOrder } from "./replies.ts";
-import { subjectOf } from "./wording.ts";
+import { subjectOf, truncateLines } from "./wording.ts";
 
 /** A plan reads the BMC, which may be slow. Some services pass on one command at a time, and the next may be `freeze`. */
 const planWithinMs = 15_000;
@@ -94,7 +94,7 @@ async function planOrStart(
   recentPlans(context).set(key, clock.mono());
   const lines = plans ? planLines(plans) : [slowPlanText(command)];
   // The plan is shortened here, so that the limit of a reply never removes the last line.
-  const shortened = cut(lines.join("\n"), 900).split("\n");
+  const shortened = truncateLines(lines, 900);
   return [`Plan for the ${noun} of ${machine}${caveat}:`, ...shortened, `Nothing was done yet. To start, send: ${words} ${machine} now`];
 }
 

@@ -1,13 +1,11 @@
 // What a run's journal records about its child runs.
+import { type Child, isRequest, requestSuffix } from "../../runs/child-request.ts";
 import type { FunctionSpec } from "../../runs/function.ts";
 import type { Entry, Nesting, OutcomeCode, RunStatus } from "../../runs/journal.ts";
 import { hasActed } from "../../runs/journal-queries.ts";
 import { DeniedError, RefusedError, TerminalError } from "../../util/errors.ts";
 import { isObject } from "../../util/json.ts";
 import type { InvokeResult } from "../function-step.ts";
-
-/** The child run that a step has started. Releases up to 0.5.0 did not record `machine`. Only `step.invoke` records its data's `digest`. */
-export type Child = { readonly run: string; readonly function: string; readonly machine?: string; readonly digest?: string };
 
 /** How a child run has ended. Only `step.invoke` records `code` and `result`. */
 export type ChildEnd = {
@@ -21,12 +19,6 @@ export type ChildEnd = {
   /** An operator has cancelled the child run or a run that it waited for, so the parent may only clean up. */
   readonly cancelsParent?: true;
 };
-
-/** The suffix of the name of the step that records the child run. */
-export const requestSuffix = ": request";
-
-const isRequest = (entry: Entry): entry is Entry & { readonly is: "done"; readonly result: Child } =>
-  entry.is === "done" && entry.step.endsWith(requestSuffix) && isObject(entry.result) && "function" in entry.result;
 
 /** The children that a run has started. */
 export const childrenIn = (entries: readonly Entry[]): Child[] => entries.filter(isRequest).map(({ result }) => result);
